@@ -57,7 +57,7 @@ class ExitCode(IntEnum):
     """The exit codes of all commands.  They never change."""
 
     DONE = 0
-    DEFECT = 1
+    INTERNAL_ERROR = 1
     USAGE = 2
     REFUSED = 3
     REVOKED = 4

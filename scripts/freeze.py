@@ -49,7 +49,7 @@ def main() -> None:
             for name, (source, patterns) in _KEPT.items():
                 (frozen / name).mkdir()
                 for file in (
-                    each for part in patterns.split() for each in team.directory.glob(f"{source}/{part}")
+                    path for part in patterns.split() for path in team.directory.glob(f"{source}/{part}")
                 ):
                     shutil.copyfile(file, frozen / name / file.name)
             (frozen / "postgresql.sql").write_text(_dump(team, server))

@@ -22,7 +22,7 @@ _PATHS: Final = re.compile("FILE|DIR|DIRECTORY|PATH|BUNDLE|COPY|SCRIPT|SOURCE|OL
 """What the help calls a value that may be a file or a directory."""
 _EXITS: Final = {
     ExitCode.DONE: "Done. Only this code means that you may use what you verified.",
-    ExitCode.DEFECT: "The program has a defect.",
+    ExitCode.INTERNAL_ERROR: "The program has a defect.",
     ExitCode.USAGE: "The command, or a file that it names, cannot be used as given.",
     ExitCode.REFUSED: "Refused.",
     ExitCode.REVOKED: "Revoked, held or lapsed.",
@@ -38,21 +38,25 @@ def arguments_of(command: str) -> tuple[Action, ...]:
     parser = ArgumentParser(add_help=False)
     import_module(COMMANDS[command].module).add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
-    return tuple(each for each in parser._actions if each.help != SUPPRESS)  # noqa: SLF001 - no other way
+    return tuple(action for action in parser._actions if action.help != SUPPRESS)  # noqa: SLF001 - no other way
 
 
 def options_of(command: str) -> list[tuple[str, Action]]:
-    return [(option, each) for each in arguments_of(command) for option in each.option_strings]
+    return [(option, action) for action in arguments_of(command) for option in action.option_strings]
 
 
 def positionals_of(command: str) -> list[Action]:
-    return [each for each in arguments_of(command) if not each.option_strings]
+    return [action for action in arguments_of(command) if not action.option_strings]
 
 
 def words_after(group: str) -> dict[str, str]:
     """Return the words that may follow a group's, or follow none, each with its help."""
     if group:
-        return {name.split()[1]: each.help for name, each in COMMANDS.items() if name.startswith(f"{group} ")}
+        return {
+            name.split()[1]: command.help
+            for name, command in COMMANDS.items()
+            if name.startswith(f"{group} ")
+        }
     firsts = (name.split()[0] for name in COMMANDS)
     return {word: GROUPS.get(word) or COMMANDS[word].help for word in firsts}
 
@@ -70,7 +74,7 @@ def is_path(argument: Action) -> bool:
 
 
 def choices_of(command: str) -> str:
-    return " ".join(choice for each in positionals_of(command) for choice in each.choices or ())
+    return " ".join(choice for action in positionals_of(command) for choice in action.choices or ())
 
 
 def write_bash() -> Iterator[str]:
@@ -111,8 +115,8 @@ def write_zsh() -> Iterator[str]:
             again = "*" if isinstance(each, _AppendAction) else ""
             says = re.sub(r"[][\\]", r"\\\g<0>", help_of(each))
             yield f"        {quote(f'{again}{option}[{says}]{_zsh_value(each)}')} \\"
-        for each in positionals_of(command):
-            yield f"        {quote(('*' if each.nargs in ('*', '+') else '') + _zsh_value(each))} \\"
+        for action in positionals_of(command):
+            yield f"        {quote(('*' if action.nargs in ('*', '+') else '') + _zsh_value(action))} \\"
         yield "        '--help[say what it takes]' ;;"
     yield "esac"
 
@@ -134,9 +138,9 @@ def write_fish() -> Iterator[str]:
             yield f"{after(f'{command} ')} -a '{choices_of(command)}'"
         if any(map(is_path, positionals_of(command))):
             yield f"{after(f'{command} *')} -F"
-        for option, each in options_of(command):
-            value = " -rF" if is_path(each) else " -x" if value_of(each) else ""
-            yield f"{after(f'{command} *')} -l {option.removeprefix('--')}{value} -d {quote(help_of(each))}"
+        for option, action in options_of(command):
+            value = " -rF" if is_path(action) else " -x" if value_of(action) else ""
+            yield f"{after(f'{command} *')} -l {option.removeprefix('--')}{value} -d {quote(help_of(action))}"
 
 
 def _roff(text: str) -> str:
@@ -148,8 +152,10 @@ def _roff(text: str) -> str:
 
 def _write_section(command: str) -> Iterator[str]:
     shapes = {"?": "[{}]", "*": "[{}...]", "+": "{}..."}
-    needed = [f"{option} {value_of(each)}" for option, each in options_of(command) if each.required]
-    named = [shapes.get(str(each.nargs), "{}").format(value_of(each)) for each in positionals_of(command)]
+    needed = [f"{option} {value_of(action)}" for option, action in options_of(command) if action.required]
+    named = [
+        shapes.get(str(action.nargs), "{}").format(value_of(action)) for action in positionals_of(command)
+    ]
     yield f'.SS "{_roff(" ".join(["quorumseal", command, *named, *needed]))}"'
     for number, paragraph in enumerate(
         import_module(COMMANDS[command].module).ABOUT.strip("\n").split("\n\n")

@@ -26,11 +26,13 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     pages = {name: _lead_to_pages(name, shown) for name in names if name.endswith(".md")}
     unlisted = [name for name in pages if repr(name) not in str(config["nav"]) and "/adr/" not in name]
     config["nav"][-1]["Reference"] += [name for name in unlisted if name.startswith("docs/")]
-    kept = [each for each in files if each.src_dir != config.docs_dir]
+    kept = [file for file in files if file.src_dir != config.docs_dir]
     for name, text in (shown | pages).items():
         kept.append(File.generated(config, name, content=text, inclusion=InclusionLevel.NOT_IN_NAV))
     pictures = (name for name in names if name.startswith("docs/") and name.endswith(_PICTURES))
-    return Files([*kept, *(File.generated(config, each, abs_src_path=str(ROOT / each)) for each in pictures)])
+    return Files(
+        [*kept, *(File.generated(config, picture, abs_src_path=str(ROOT / picture)) for picture in pictures)]
+    )
 
 
 def _lead_to_pages(page: str, shown: dict[str, str]) -> str:
@@ -53,6 +55,6 @@ def _lead_to_pages(page: str, shown: dict[str, str]) -> str:
 
 
 def _show_directory(name: str) -> str:
-    inside = sorted(each.name for each in (ROOT / name).iterdir() if each.name != "__pycache__")
+    inside = sorted(path.name for path in (ROOT / name).iterdir() if path.name != "__pycache__")
     items = (f"* [{each}]({each})\n" if each.endswith(".md") else f"* `{each}`\n" for each in inside)
     return f"{_UNSEARCHED}# `{name}/`\n\n{''.join(items)}"

@@ -80,10 +80,10 @@ def _remove_entries(table: Path, names: Collection[str]) -> None:
     """Delete their lines, as a person would."""
     text = table.read_text()
     (entries,) = (
-        each.value
-        for each in ast.parse(text).body
-        if isinstance(each, ast.AnnAssign) and ast.unparse(each.target) == "ADD_ONS"
-        if isinstance(each.value, ast.Dict)
+        stmt.value
+        for stmt in ast.parse(text).body
+        if isinstance(stmt, ast.AnnAssign) and ast.unparse(stmt.target) == "ADD_ONS"
+        if isinstance(stmt.value, ast.Dict)
     )
     lines = text.splitlines(keepends=True)
     for key, entry in reversed([*zip(entries.keys, entries.values, strict=True)]):

@@ -13,9 +13,9 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import attachments_of, request_notes, require_readable
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state_machine import has_arrived
+from quorumseal.rules.state_machine import is_logged
 from quorumseal.rules.statements import read_statement
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.time_budget import STATEMENT_SECONDS
 from quorumseal.wire.transfer_files import (
     CosignedCheckpoint,
@@ -50,13 +50,16 @@ def _is_founding(agent: Agent) -> bool:
 def write_copy(agent: Agent, path: str) -> None:
     """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
     state = None if _is_founding(agent) else agent.sync_if_possible()
-    for case in state.open.values() if state else ():
-        for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
+    for ceremony_state in state.open_ceremonies.values() if state else ():
+        for statement in (
+            ceremony_state.request,
+            *(decision.decision for decision in ceremony_state.ceremony.decisions),
+        ):
             agent.attachments(attachments_of(statement))
     if state is not None and agent.stale is None:
         agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
     pending = agent.pending_if_possible()
-    enrollments = (SignedItem(envelope=each, is_enrollment=True) for each in pending.enrollments)
+    enrollments = (SignedItem(envelope=envelope, is_enrollment=True) for envelope in pending.enrollments)
     write_transfer_file(path, chain(agent.copy() if state else (), pending.proposals, enrollments))
 
 
@@ -96,7 +99,7 @@ def _read_deliverable(
             yield item, attachments
             attachments = []
         else:
-            reason = f"{as_word(path)} is a copy of the log, and nothing to send"
+            reason = f"{shell_quote(path)} is a copy of the log, and nothing to send"
             raise UserFacingError("usage.arguments", reason, "Name the file that --out has written.")
 
 
@@ -134,6 +137,6 @@ def _judge(
     except QuorumsealError as unreadable:
         return SubmissionResult(what="a statement", error=unreadable)
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
-    if has_arrived(item.envelope, agent.history):
+    if is_logged(item.envelope, agent.history):
         return SubmissionResult(what=what, statement=statement)
     return SubmissionResult(what=what, statement=statement, error=error or withheld())

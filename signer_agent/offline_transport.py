@@ -10,7 +10,7 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import (
     CosignedCheckpoint,
     Item,
@@ -55,7 +55,7 @@ class OfflineTransport:
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         attachments = (item for item in self._read() if isinstance(item, Attachment))
-        return {digest: each for each in attachments if (digest := each.digest) in digests}
+        return {digest: attachment for attachment in attachments if (digest := attachment.digest) in digests}
 
     def get_pending(self) -> PendingPolicyChanges:
         items = [item for item in self._read() if isinstance(item, Proposal | SignedItem)]
@@ -96,7 +96,7 @@ class OfflineTransport:
         items: list[Item] = []
         for item in read_transfer_file(self.out) if os.path.lexists(self.out) else ():
             if isinstance(item, LogPage):
-                reason = f"{as_word(self.out)} is a copy of the log"
+                reason = f"{shell_quote(self.out)} is a copy of the log"
                 raise UserFacingError("usage.arguments", reason, "Name another file with --out.")
             items.append(item)
         return self.out, items

@@ -36,15 +36,19 @@ def files_in(directory: Path) -> dict[str, bytes]:
 
 
 def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
-    ledger: WitnessState | None = None
+    witness_state: WitnessState | None = None
     for index, line in enumerate(lines):
         try:
             entry = read_entry(line)
-            ledger = open_ledger(entry, root, at=at) if ledger is None else append(ledger, entry, at=at)
+            witness_state = (
+                open_ledger(entry, root, at=at)
+                if witness_state is None
+                else append(witness_state, entry, at=at)
+            )
         except QuorumsealError as error:
             return {"refused": {"index": index, "code": error.code}}
-    assert ledger is not None
-    return {"accepted": {"head": ledger.head, "checkpoint": ledger.checkpoint.text}}
+    assert witness_state is not None
+    return {"accepted": {"head": witness_state.head, "checkpoint": witness_state.checkpoint.text}}
 
 
 def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:

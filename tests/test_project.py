@@ -40,13 +40,13 @@ def files_ending(*suffixes: str) -> list[Path]:
 def imported_packages(path: Path) -> Iterator[str]:
     for node in ast.walk(ast.parse(path.read_bytes())):
         if isinstance(node, ast.Import):
-            yield from (each.name.partition(".")[0] for each in node.names)
+            yield from (alias.name.partition(".")[0] for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:
             yield node.module.partition(".")[0]
 
 
 def is_installed_or_ours(place: str) -> bool:
-    return any(Path(place).resolve().is_relative_to(each) for each in (ROOT, Path(sys.prefix).resolve()))
+    return any(Path(place).resolve().is_relative_to(path) for path in (ROOT, Path(sys.prefix).resolve()))
 
 
 @pytest.mark.slow
@@ -121,7 +121,7 @@ def leads_somewhere(document: Path, link: str) -> bool:
 def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> None:
     links = [(document, link) for document in files_ending(".md") for link in relative_links(document)]
     assert links
-    assert [each for each in links if not leads_somewhere(*each)] == []
+    assert [link for link in links if not leads_somewhere(*link)] == []
 
 
 @pytest.mark.slow

@@ -68,7 +68,7 @@ def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> 
 
 def test_no_measurement_is_left_out() -> None:
     files = (ROOT / "scripts/measurements").glob("*.py")
-    runnable = {each.stem for each in files if '__name__ == "__main__"' in each.read_text()}
+    runnable = {path.stem for path in files if '__name__ == "__main__"' in path.read_text()}
     assert runnable == set(MEASUREMENTS)
 
 

@@ -27,7 +27,7 @@ def test_each_action_is_pinned_by_its_commit_and_each_script_exists(workflow: Pa
     paths = re.findall(r"(?:\.ci|conformance|requirements|scripts|tests)/[\w./-]*\w", text)
     assert actions
     assert paths
-    assert [each for each in actions if not re.search(r"@[0-9a-f]{40}\Z", each)] == []
+    assert [action for action in actions if not re.search(r"@[0-9a-f]{40}\Z", action)] == []
     assert [each for each in paths if not (ROOT / each).exists()] == []
 
 

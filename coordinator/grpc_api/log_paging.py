@@ -38,23 +38,23 @@ class LogPager:
         self._send_away()
 
     async def read(
-        self, turn: ConcurrencySlot, origin: str | None, start: int, wait_seconds: float
+        self, slot: ConcurrencySlot, origin: str | None, start: int, wait_seconds: float
     ) -> LogPage:
         reader = self._writer.reader
         page = reader.find_page(origin, start)
         # A caller who is ahead, or in another log, learns that at once.
         has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
         if has_all and wait_seconds:
-            await turn.pause(partial(self._wait, 0 if self._is_closed else wait_seconds))
+            await slot.pause(partial(self._wait, 0 if self._is_closed else wait_seconds))
             require(not self._is_closed, "coordinator.closing")
             self._writer.require_serving()
             page = reader.find_page(origin, start)
         if page is not None:
             return page
-        return await turn.in_thread(partial(reader.read_page, origin, start))
+        return await slot.in_thread(partial(reader.read_page, origin, start))
 
     async def wait_while_serving(
-        self, turn: ConcurrencySlot, answer: asyncio.Future[bytes], seconds: float
+        self, slot: ConcurrencySlot, answer: asyncio.Future[bytes], seconds: float
     ) -> None:
         """Wait for something else than the log, and be sent to the next address like its readers."""
         end = asyncio.get_running_loop().create_future()
@@ -65,7 +65,7 @@ class LogPager:
 
         self._waiting_for_others.add(end)
         try:
-            await turn.pause(wait)
+            await slot.pause(wait)
         finally:
             self._waiting_for_others.discard(end)
         require(not self._is_closed, "coordinator.closing")

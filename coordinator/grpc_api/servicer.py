@@ -85,48 +85,48 @@ class CoordinatorServicer:
         self,
         done: Message,
         request: wire.StartRequest | wire.DecideRequest | wire.DeclareRequest,
-        turn: ConcurrencySlot,
+        slot: ConcurrencySlot,
     ) -> Message:
         """A statement says itself what it is and whose.  So anybody may bring an air-gapped colleague's."""
         require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
         envelope = read_envelope(request.statement)
         sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
-        attachments = {each.digest: each for each in sent}
+        attachments = {attachment.digest: attachment for attachment in sent}
         work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
-        await turn.in_writer(self._writer, work)
+        await slot.in_writer(self._writer, work)
         return done
 
-    async def _start_for_job(self, request: wire.StartForJobRequest, turn: ConcurrencySlot) -> Message:
-        assert turn.caller.start_for_job is not None  # noqa: S101 - no other caller is admitted
-        await turn.in_thread(partial(turn.caller.start_for_job, request))
+    async def _start_for_job(self, request: wire.StartForJobRequest, slot: ConcurrencySlot) -> Message:
+        assert slot.caller.start_for_job is not None  # noqa: S101 - no other caller is admitted
+        await slot.in_thread(partial(slot.caller.start_for_job, request))
         return wire.StartForJobResponse()
 
-    async def _get_record(self, request: wire.GetRecordRequest, turn: ConcurrencySlot) -> Message:
+    async def _get_record(self, request: wire.GetRecordRequest, slot: ConcurrencySlot) -> Message:
         at = self._writer.clock.now()
         read = partial(read_record, product=request.product, version=request.version, at=at)
-        return wire.GetRecordResponse(record=await self._read(turn, read))
+        return wire.GetRecordResponse(record=await self._read(slot, read))
 
-    async def _list_records(self, request: wire.ListRecordsRequest, turn: ConcurrencySlot) -> Message:
-        return await self._read(turn, partial(list_records, request=request, at=self._writer.clock.now()))
+    async def _list_records(self, request: wire.ListRecordsRequest, slot: ConcurrencySlot) -> Message:
+        return await self._read(slot, partial(list_records, request=request, at=self._writer.clock.now()))
 
-    async def _get_published(self, request: wire.GetPublishedRequest, turn: ConcurrencySlot) -> Message:
+    async def _get_published(self, request: wire.GetPublishedRequest, slot: ConcurrencySlot) -> Message:
         digest = check_digest(request.request) if request.request else None
-        found = await turn.in_thread(partial(self._published, digest))
+        found = await slot.in_thread(partial(self._published, digest))
         return wire.GetPublishedResponse(
             bundle_name=found.bundle_name,
             bundle=found.bundle,
             status=found.status,
             places=found.places,
             beside=dict(found.beside),
-            undelivered={each.add_on: each.trouble for each in found.undelivered},
+            undelivered={delivery.add_on: delivery.trouble for delivery in found.undelivered},
         )
 
-    async def _read_log(self, request: wire.ReadLogRequest, turn: ConcurrencySlot) -> Message:
+    async def _read_log(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:
         require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
         origin = request.origin or None
-        if turn.caller.witness is not None:
-            self._writer.hear(turn.caller.witness, origin, request.start)
-        page = await self.pages.read(turn, origin, request.start, request.wait_seconds)
+        if slot.caller.witness is not None:
+            self._writer.hear(slot.caller.witness, origin, request.start)
+        page = await self.pages.read(slot, origin, request.start, request.wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,
             start=page.start,
@@ -136,68 +136,68 @@ class CoordinatorServicer:
             is_last=page.is_last,
         )
 
-    async def _cosign(self, request: wire.CosignRequest, turn: ConcurrencySlot) -> Message:
+    async def _cosign(self, request: wire.CosignRequest, slot: ConcurrencySlot) -> Message:
         require(len(request.note) <= _MAX_NOTE_BYTES, "limit.size")
-        turn.budget.charge(_COSIGN_COST)
-        await turn.wait_for(self._writer.cosign(request.note))
+        slot.budget.charge(_COSIGN_COST)
+        await slot.wait_for(self._writer.cosign(request.note))
         return wire.CosignResponse()
 
-    async def _get_attachment(self, request: wire.GetAttachmentRequest, turn: ConcurrencySlot) -> Message:
-        return await self._read(turn, lambda transaction, _: _read_attachments(transaction, request))
+    async def _get_attachment(self, request: wire.GetAttachmentRequest, slot: ConcurrencySlot) -> Message:
+        return await self._read(slot, lambda transaction, _: _read_attachments(transaction, request))
 
     async def _get_policy(self, _: wire.GetPolicyRequest, __: ConcurrencySlot) -> Message:
         signed = self._state().signed
-        roots = [write_envelope(each) for each in signed.roots]
+        roots = [write_envelope(envelope) for envelope in signed.roots]
         return wire.GetPolicyResponse(roots=roots, policy=write_envelope(signed.policy))
 
-    async def _put_proposal(self, request: wire.PutProposalRequest, turn: ConcurrencySlot) -> Message:
-        sent = await turn.in_thread(partial(read_object, request.proposal, Proposal))
-        await turn.in_writer(self._writer, partial(self._membership.take_proposal, sent, turn.caller))
+    async def _put_proposal(self, request: wire.PutProposalRequest, slot: ConcurrencySlot) -> Message:
+        sent = await slot.in_thread(partial(read_object, request.proposal, Proposal))
+        await slot.in_writer(self._writer, partial(self._membership.take_proposal, sent, slot.caller))
         with suppress(QuorumsealError):  # it is kept, and adopted once the writer can
-            await turn.in_writer(self._writer, self._membership.adopt)
+            await slot.in_writer(self._writer, self._membership.adopt)
         return wire.PutProposalResponse()
 
-    async def _get_proposals(self, _: wire.GetProposalsRequest, turn: ConcurrencySlot) -> Message:
+    async def _get_proposals(self, _: wire.GetProposalsRequest, slot: ConcurrencySlot) -> Message:
         def read() -> Message:
             self._membership.refresh()
             pending = self._membership.roll.pending(at=self._writer.clock.now())
             return wire.GetProposalsResponse(
-                proposals=[canonical_json(each.to_json()) for each in pending.proposals],
-                enrollments=[write_envelope(each) for each in pending.enrollments],
+                proposals=[canonical_json(proposal.to_json()) for proposal in pending.proposals],
+                enrollments=[write_envelope(envelope) for envelope in pending.enrollments],
                 invited=pending.invited,
             )
 
-        return await turn.in_thread(read)
+        return await slot.in_thread(read)
 
-    async def _get_invitation(self, _: wire.GetInvitationRequest, turn: ConcurrencySlot) -> Message:
-        await turn.in_thread(self._membership.refresh)
-        roll = self._membership.roll
-        invitation = roll.papers.vouchers.get(turn.caller.key.id)
+    async def _get_invitation(self, _: wire.GetInvitationRequest, slot: ConcurrencySlot) -> Message:
+        await slot.in_thread(self._membership.refresh)
+        members = self._membership.roll
+        invitation = members.papers.vouchers.get(slot.caller.key.id)
         if invitation is None:
             raise QuorumsealError("invitation.unknown")
-        check_usable(invitation, roll, at=self._writer.clock.now())
+        check_usable(invitation, members, at=self._writer.clock.now())
         return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
 
-    async def _enroll(self, request: wire.EnrollRequest, turn: ConcurrencySlot) -> Message:
+    async def _enroll(self, request: wire.EnrollRequest, slot: ConcurrencySlot) -> Message:
         work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organisation)
-        await turn.in_writer(self._writer, work)
-        await turn.in_thread(self._membership.refresh)
+        await slot.in_writer(self._writer, work)
+        await slot.in_thread(self._membership.refresh)
         return wire.EnrollResponse()
 
-    async def _call_add_on(self, request: wire.CallAddOnRequest, turn: ConcurrencySlot) -> Message:
+    async def _call_add_on(self, request: wire.CallAddOnRequest, slot: ConcurrencySlot) -> Message:
         require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
         handler = self._find_handler(request.add_on)
         if handler is None:
             raise QuorumsealError("add_on.unknown")
-        call = AddOnCall(caller=turn.caller.name, key=turn.caller.key, message=request.message)
-        answer = await turn.in_thread(partial(handler, call))
+        call = AddOnCall(caller=slot.caller.name, key=slot.caller.key, message=request.message)
+        answer = await slot.in_thread(partial(handler, call))
         if isinstance(answer, bytes):
             return wire.CallAddOnResponse(message=answer)
         del call
         request.ClearField("message")  # a call that waits has no turn, and must hold no memory
         coming = asyncio.wrap_future(answer)
         try:
-            await self.pages.wait_while_serving(turn, coming, request.wait_seconds)
+            await self.pages.wait_while_serving(slot, coming, request.wait_seconds)
         finally:
             answer.cancel()
         return wire.CallAddOnResponse(message=b"" if answer.cancelled() else await coming)
@@ -208,14 +208,14 @@ class CoordinatorServicer:
             raise QuorumsealError("coordinator.not_founded")
         return head.state
 
-    async def _read(self, turn: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
+    async def _read(self, slot: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
         state = self._state()
 
         def work() -> _Result:
             with self._writer.storage.reading(state.size) as transaction:
                 return read(transaction, state)
 
-        return await turn.in_thread(work)
+        return await slot.in_thread(work)
 
 
 def _read_attachments(

@@ -23,18 +23,18 @@ def take_statement(
     envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
 ) -> None:
     """Log a statement.  The writer takes it back if its attachments are refused."""
-    step = batch.step
-    before = step.state
+    state_machine = batch.step
+    before = state_machine.state
     require(before is not None, "coordinator.not_founded")
-    statement = step.submit(envelope)
-    if step.state is before:
+    statement = state_machine.submit(envelope)
+    if state_machine.state is before:
         return  # it stood there already, and what was erased since stays erased
     check_attachments(statement, [*attachments.values()])
     # Only a rejection or a block gets here with unreadable notes, whose digests may not all be attachments.
     if not isinstance(statement_notes(statement), Unreadable):
         require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
-    size = sum(len(each.data) for each in attachments.values())
-    _charge(batch.transaction, statement.signer, size, daily_bytes, at=step.at)
+    size = sum(len(attachment.data) for attachment in attachments.values())
+    _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
     for each in attachments.values():
         batch.transaction.put_attachment(each)
     if isinstance(statement, KeyBlock):
@@ -48,4 +48,4 @@ def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, 
     day, _, counted = (transaction.find_paper(_QUOTA, signer) or b"").partition(b" ")
     used = size + (int(counted) if day == today else 0)
     require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
-    transaction.put_paper(_QUOTA, signer, b"%b %d" % (today, used))
+    transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))

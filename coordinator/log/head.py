@@ -26,7 +26,7 @@ class LogHead(Frozen):
     @property
     def log(self) -> StoredLog:
         state = self.state
-        origin, size = state.policy.log.origin, state.ledger.tree.size
+        origin, size = state.policy.log.origin, state.witness_state.tree.size
         return StoredLog(origin=origin, first=state.first, size=size, checkpoint=self.checkpoint)
 
     @property
@@ -49,7 +49,7 @@ def load_head(transaction: Transaction) -> LogHead | None:
         raise incomplete() from error
     head = LogHead(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
     tree = read_frontier(transaction, state.first, signed.size)
-    if (state.size, state.checkpoint, state.ledger.tree) != (transaction.size, signed, tree):
+    if (state.size, state.checkpoint, state.witness_state.tree) != (transaction.size, signed, tree):
         raise incomplete()
     return head
 
@@ -58,13 +58,13 @@ def move_head(transaction: Transaction, head: LogHead | None, state: LogState, c
     """Store the added entries up to a state.  They are all of one log: the head's, or the next one."""
     tree, finished = Frontier(), () if head is None else head.finished
     if head is not None and head.state.first == state.first:
-        tree = head.state.ledger.tree
+        tree = head.state.witness_state.tree
     elif head is not None:
         transaction.finish_log(head.log)
         finished = head.logs
     added = transaction.added[: state.size - transaction.size]
-    grown, nodes = grow_tree(tree, (each.entry.data for each in added))
-    if grown != state.ledger.tree:
+    grown, nodes = grow_tree(tree, (stored.entry.data for stored in added))
+    if grown != state.witness_state.tree:
         raise ValueError("the added entries are not those of the state")
     transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
     return LogHead(state=state, checkpoint=checkpoint, finished=finished)

@@ -19,8 +19,8 @@ from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.state import LogState, advance, begin
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.rules.state import LogState, append_entry, start_log
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item
 from quorumseal.wire.transport import LogPage
 
@@ -34,7 +34,7 @@ def organization_in(items: Iterable[Item]) -> str:
     for item in items:
         if isinstance(item, LogPage) and item.entries and not item.start:
             entry = read_entry(item.entries[0])
-            return begin(entry, MemoryStore(), pinned=None, at=entry.at).root.organisation
+            return start_log(entry, MemoryStore(), pinned=None, at=entry.at).root.organisation
     raise _unusable("it does not hold a log from its beginning")
 
 
@@ -56,7 +56,7 @@ def import_log(
             if isinstance(item, LogPage) and item.origin:
                 head, has_pages = _import_page(transaction, head, item, at), True
                 if head.state.root.organisation != storage.organisation:
-                    theirs = as_word(head.state.root.organisation)
+                    theirs = shell_quote(head.state.root.organisation)
                     raise _unusable(f"it holds the log of {theirs}, not of {storage.organisation}")
             elif isinstance(item, Attachment):
                 transaction.put_attachment(item)
@@ -100,8 +100,8 @@ def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, 
 
 def _take_entry(state: LogState | None, entry: Entry, transaction: Transaction, at: datetime) -> LogState:
     if state is None:
-        return begin(entry, transaction, pinned=None, at=at)
-    return advance(state, entry, transaction, at=at)
+        return start_log(entry, transaction, pinned=None, at=at)
+    return append_entry(state, entry, transaction, at=at)
 
 
 def _check_same(transaction: Transaction, position: int, entries: tuple[bytes, ...]) -> None:

@@ -76,13 +76,13 @@ class RollbackDetector:
     def examine(self, transaction: Transaction, head: LogHead | None) -> None:
         """Judge a head that was loaded from the database.  This writes nothing."""
         reached = self.mark.reached
-        shown = {**transaction.papers(_SHOWN), **self._unsaved}.values()
+        shown = {**transaction.kv_items(_SHOWN), **self._unsaved}.values()
         evidence = [(_read_shown(each), "a member") for each in shown]
         if reached is not None:
             evidence.append((reached, "the high-water mark"))
         if self._watched_checkpoint is not None:
             evidence.append((self._watched_checkpoint, "this coordinator"))
-        self._examined_proofs = transaction.papers(_WATCHED)
+        self._examined_proofs = transaction.kv_items(_WATCHED)
         evidence += [(_read_shown(data), "a coordinator") for data in self._examined_proofs.values()]
         found = (_find_loss(transaction, head, checkpoint, whose) for checkpoint, whose in evidence)
         self._lost = next(filter(None, found), None)
@@ -108,7 +108,7 @@ class RollbackDetector:
         if self._lost is not None and head is not None:
             for known in filter(None, (self.mark.reached, self._watched_checkpoint)):
                 if known.origin == head.log.origin and not has_checkpoint(transaction, head, known):
-                    transaction.put_paper(_WATCHED, known.root.hex(), _write_shown(known))
+                    transaction.kv_put(_WATCHED, known.root.hex(), _write_shown(known))
 
     def watch(self, head: LogHead | None, *, is_synchronous: bool) -> None:
         """Remember the examined database for the next failover.  The head must already be replicated."""
@@ -119,7 +119,7 @@ class RollbackDetector:
 
     def settle(self, transaction: Transaction, head: LogHead | None) -> None:
         """Before each batch, heed a standby's new proof of a loss, and end a wait that is complete."""
-        if transaction.papers(_WATCHED) != self._examined_proofs:
+        if transaction.kv_items(_WATCHED) != self._examined_proofs:
             self.examine(transaction, head)
         self._behind_status = _find_lacked_status(transaction)
         if self._has_moved:
@@ -133,7 +133,7 @@ class RollbackDetector:
     def save_shown(self, transaction: Transaction) -> None:
         """A restart must not forget what a member has shown, nor a standby."""
         for name, data in self._unsaved.items():
-            transaction.put_paper(_SHOWN, name, data)
+            transaction.kv_put(_SHOWN, name, data)
 
     def confirm_saved(self) -> None:
         self._unsaved.clear()
@@ -173,7 +173,7 @@ class RollbackDetector:
             key_id, (origin, size) = self._heard.popitem()
             log = head.find_log(origin or head.log.origin)
             knows_no_more = log is not None and (size <= log.size or log in head.finished)
-            transaction.put_paper(ANSWERED, key_id, self._location.encode() if knows_no_more else None)
+            transaction.kv_put(ANSWERED, key_id, self._location.encode() if knows_no_more else None)
         transaction.write_papers_and_attachments()
 
 
@@ -187,7 +187,7 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
         return []
     # An answer counts only at the location where it was given, so a second restore starts a new wait.
     location = read_location(transaction.connection).encode()
-    answered, excused = transaction.papers(ANSWERED), transaction.papers(EXCUSED)
+    answered, excused = transaction.kv_items(ANSWERED), transaction.kv_items(EXCUSED)
     silent = {
         witness.name.rpartition("/")[2]
         for witness in head.state.policy.log.witnesses
@@ -198,7 +198,7 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
 
 def excuse_witness(transaction: Transaction, name: str) -> None:
     """Stop waiting for this witness, for the current wait only."""
-    transaction.put_paper(EXCUSED, name, read_location(transaction.connection).encode())
+    transaction.kv_put(EXCUSED, name, read_location(transaction.connection).encode())
 
 
 def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingError | None:
@@ -214,7 +214,7 @@ def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingErro
 
 
 def _find_lacked_status(transaction: Transaction) -> UserFacingError | None:
-    if not transaction.papers(LACKED_STATUS):
+    if not transaction.kv_items(LACKED_STATUS):
         return None
     return UserFacingError(
         "log.rewound",

@@ -36,8 +36,8 @@ class Caller(Frozen):
 class MemberDirectory:
     """The members at one moment."""
 
-    def __init__(self, papers: MembershipSnapshot, state: LogState | None) -> None:
-        self.papers, self.state = papers, state
+    def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
+        self.papers, self.state = snapshot, state
         self.blocked = frozenset[str]() if state is None else state.blocked
         listed = defaultdict[str, set[str]](set)
         if state is not None:
@@ -47,20 +47,26 @@ class MemberDirectory:
                 listed[agent.name].add(agent.key.id)
         self.listed = {name: frozenset(keys) for name, keys in listed.items()}
         """The ids of each name's signing keys and agent keys."""
-        self.standing = {name: each for name, each in papers.vouchers.items() if not self._has_ended(each)}
-        self.enrollments = tuple(found for each in self.standing.values() if (found := each.enrollment))
+        self.standing = {
+            name: credential
+            for name, credential in snapshot.vouchers.items()
+            if not self._has_ended(credential)
+        }
+        self.enrollments = tuple(
+            found for credential in self.standing.values() if (found := credential.enrollment)
+        )
 
-    def is_of(self, papers: MembershipSnapshot, state: LogState | None) -> bool:
+    def is_of(self, snapshot: MembershipSnapshot, state: LogState | None) -> bool:
         """Whether these would make the same roll."""
         if state is None or self.state is None:
-            return papers is self.papers and state is self.state
+            return snapshot is self.papers and state is self.state
         is_same_policy = state.policy.digest == self.state.policy.digest
-        return papers is self.papers and is_same_policy and state.blocked == self.blocked
+        return snapshot is self.papers and is_same_policy and state.blocked == self.blocked
 
     def callers(self) -> dict[bytes, Caller]:
         """Return them by their bare keys."""
         found = {}
-        witnesses = {each.key for each in self.state.policy.log.witnesses} if self.state else set()
+        witnesses = {witness.key for witness in self.state.policy.log.witnesses} if self.state else set()
         members = {signer.name for signer in self.state.root.signers} if self.state else set()
         agents = agent_keys_of(self.state.policy) if self.state else ()
         root_agents = {agent.key for agent in agents if agent.name in members}
@@ -80,43 +86,65 @@ class MemberDirectory:
 
     def pending(self, *, at: datetime) -> PendingPolicyChanges:
         vouchers = self.standing.values()
-        invited = {each.name for each in vouchers if not each.envelope and each.expires and at < each.expires}
-        kept = sorted(self.papers.proposals.values(), key=lambda each: each.at)
+        invited = {
+            credential.name
+            for credential in vouchers
+            if not credential.envelope and credential.expires and at < credential.expires
+        }
+        kept = sorted(self.papers.proposals.values(), key=lambda proposal: proposal.at)
         return PendingPolicyChanges(
-            proposals=tuple(each.proposal for each in kept),
-            enrollments=tuple(each.envelope for each in vouchers if each.envelope is not None),
+            proposals=tuple(proposal.proposal for proposal in kept),
+            enrollments=tuple(
+                credential.envelope for credential in vouchers if credential.envelope is not None
+            ),
             invited=tuple(sorted(invited)),
         )
 
     def _door_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
         # An invitation that is over still gets in, to be told why it enrolls nobody.
-        for each in self.papers.vouchers.values():
-            if each.is_invitation and each.page is None:  # a changed page could keep its code
-                yield each.name, each.key, f"invitation of {each.name} by {each.sponsor}", True
+        for enrollment_credential in self.papers.vouchers.values():
+            if (
+                enrollment_credential.is_invitation and enrollment_credential.page is None
+            ):  # a changed page could keep its code
+                yield (
+                    enrollment_credential.name,
+                    enrollment_credential.key,
+                    f"invitation of {enrollment_credential.name} by {enrollment_credential.sponsor}",
+                    True,
+                )
         # What a signer's own key vouches for waits for the root: a thief would keep a door open by it.
-        for each in self.standing.values():
-            if each.is_invitation and each.enrollment is not None and each.enrollment.agent_key is not None:
-                yield each.name, each.enrollment.agent_key, f"{each.name} by {each.sponsor}", False
+        for credential in self.standing.values():
+            if (
+                credential.is_invitation
+                and credential.enrollment is not None
+                and credential.enrollment.agent_key is not None
+            ):
+                yield (
+                    credential.name,
+                    credential.enrollment.agent_key,
+                    f"{credential.name} by {credential.sponsor}",
+                    False,
+                )
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
             yield agent.name, agent.key, agent.key.id, False
 
-    def _has_ended(self, voucher: EnrollmentCredential) -> bool:
+    def _has_ended(self, credential: EnrollmentCredential) -> bool:
         """Whether it is withdrawn, or a policy has settled it, or it rests on a key that counts no more."""
-        if voucher.is_over or voucher.is_withdrawn:
+        if credential.is_over or credential.is_withdrawn:
             return True
         if (
-            voucher.sponsor is not None
-            and voucher.sponsor_key not in self.listed.get(voucher.sponsor, frozenset()) - self.blocked
+            credential.sponsor is not None
+            and credential.sponsor_key not in self.listed.get(credential.sponsor, frozenset()) - self.blocked
         ):
             return True
-        if voucher.sponsor is None and voucher.enrollment is None:
+        if credential.sponsor is None and credential.enrollment is None:
             return False
-        had, has = voucher.had or frozenset(), self.listed.get(voucher.name)
+        had, has = credential.had or frozenset(), self.listed.get(credential.name)
         if has is None:
-            return voucher.had is not None
-        brought = {key.id for key in keys_of(voucher.enrollment)}
+            return credential.had is not None
+        brought = {key.id for key in keys_of(credential.enrollment)}
         is_settled = not has <= had or (bool(brought) and brought <= has)
-        return is_settled or not {voucher.key.id, *brought}.isdisjoint(self.blocked | (had - has))
+        return is_settled or not {credential.key.id, *brought}.isdisjoint(self.blocked | (had - has))
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:

@@ -98,23 +98,23 @@ class Membership:
     def _follow(self) -> float:
         """Tend the papers when they, the policy or the blocks have changed, and once a minute."""
         self.refresh()
-        roll = self.roll
-        moment = roll, self._writer.clock.now().minute, self._writer.clock.has_agreed
+        members = self.roll
+        moment = members, self._writer.clock.now().minute, self._writer.clock.has_agreed
         if moment != self._tended and self._writer.is_serving:
             with suppress(QuorumsealError):  # the writer logs why it writes nothing
                 self._writer.run(tend).result()
-                if complete_proposals(roll):
+                if complete_proposals(members):
                     self._writer.run(self.adopt).result()
                 self._tended = moment
         return _POLL_SECONDS
 
     def _know(self) -> _Known:
         known, reading, announced = self._known, self._reading, self._writer.head
-        papers, head = reading.papers, reading.stored if announced is reading.announced else announced
+        snapshot, head = reading.papers, reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
-        if known is None or not known.roll.is_of(papers, state):
-            roll = MemberDirectory(papers, state)
-            self._known = known = _Known(roll=roll, callers=roll.callers())
+        if known is None or not known.roll.is_of(snapshot, state):
+            members = MemberDirectory(snapshot, state)
+            self._known = known = _Known(roll=members, callers=members.callers())
         return known
 
 
@@ -130,7 +130,7 @@ def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> None
 
 
 def tend(batch: Batch) -> None:
-    roll = _roll_of(batch)
-    take_sponsored(batch.transaction, roll, at=batch.step.at)
-    tend_vouchers(batch.transaction, roll, at=batch.step.at)
-    tend_proposals(batch.transaction, roll, at=batch.step.at)
+    members = _roll_of(batch)
+    take_sponsored(batch.transaction, members, at=batch.step.at)
+    tend_vouchers(batch.transaction, members, at=batch.step.at)
+    tend_proposals(batch.transaction, members, at=batch.step.at)

@@ -16,7 +16,7 @@ from coordinator.membership.store import (
 from coordinator.storage.storage import Transaction
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.wire.invitations import Invitation, read_addresses
@@ -47,7 +47,7 @@ def invite(
         fingerprint=fingerprint,
     )
     withdraw(transaction, name)
-    key, expires = Key.of(invitation.key.public), cut_to_milliseconds(at) + INVITATION_LIFETIME
+    key, expires = Key.of(invitation.key.public), truncate_to_milliseconds(at) + INVITATION_LIFETIME
     put(
         transaction,
         key.id,
@@ -59,16 +59,24 @@ def invite(
 def withdraw(transaction: Transaction, name: str) -> bool:
     """End a name's invitations, and its enrollments that no policy lists.  Say if there were any."""
     vouchers = load_papers(transaction).vouchers.values()
-    ending = [each for each in vouchers if each.name == name and not (each.is_over or each.is_withdrawn)]
-    for each in ending:
-        put(transaction, each.key.id, replace(each, is_withdrawn=True))
+    ending = [
+        credential
+        for credential in vouchers
+        if credential.name == name and not (credential.is_over or credential.is_withdrawn)
+    ]
+    for enrollment_credential in ending:
+        put(transaction, enrollment_credential.key.id, replace(enrollment_credential, is_withdrawn=True))
     return bool(ending)
 
 
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
     """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
     withdraw_drafted(transaction)
-    put(transaction, proposal.policy.digest, StoredProposal(proposal=proposal, at=cut_to_milliseconds(at)))
+    put(
+        transaction,
+        proposal.policy.digest,
+        StoredProposal(proposal=proposal, at=truncate_to_milliseconds(at)),
+    )
 
 
 def withdraw_drafted(transaction: Transaction) -> None:

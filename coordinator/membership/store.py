@@ -108,17 +108,17 @@ def find_version(transaction: Transaction) -> bytes | None:
 
 
 def put(transaction: Transaction, name: str, paper: MembershipItem) -> None:
-    transaction.put_paper(*_VERSION, secrets.token_bytes(16))
-    transaction.put_paper(paper.KIND, name, canonical_json(paper.to_json()))
+    transaction.kv_put(*_VERSION, secrets.token_bytes(16))
+    transaction.kv_put(paper.KIND, name, canonical_json(paper.to_json()))
 
 
 def remove(transaction: Transaction, kind: type[MembershipItem], name: str) -> None:
-    transaction.put_paper(*_VERSION, secrets.token_bytes(16))
-    transaction.put_paper(kind.KIND, name, None)
+    transaction.kv_put(*_VERSION, secrets.token_bytes(16))
+    transaction.kv_put(kind.KIND, name, None)
 
 
 def _load(transaction: Transaction, kind: type[_Paper]) -> dict[str, _Paper]:
-    return {name: read_object(data, kind) for name, data in transaction.papers(kind.KIND).items()}
+    return {name: read_object(data, kind) for name, data in transaction.kv_items(kind.KIND).items()}
 
 
 @lru_cache(maxsize=MAX_SIGNERS)

@@ -14,7 +14,7 @@ from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Copy the database, SQLite or PostgreSQL, into one new file, and check the copy.
@@ -36,7 +36,7 @@ def run(arguments: Namespace) -> int:
     if arguments.json:
         print_json({"done": True, "file": str(file), "entries": entries})
         return ExitCode.DONE
-    screen, name = Screen(sys.stdout), as_word(str(file))
+    screen, name = Screen(sys.stdout), shell_quote(str(file))
     screen.say(Severity.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
     screen.add("Keep it on another machine. It has no key: copy the directory's keys apart.")
     screen.command("To go back to it:", settings.directory.command(f"coordinator restore {name}"))

@@ -34,7 +34,7 @@ from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 from quorumseal.wire.transport import PendingPolicyChanges
 
 _CONNECT_SECONDS: Final = 3
@@ -54,8 +54,8 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
             found.extend(part(settings, at))
         except UserFacingError as error:
             found.append(refused(settings.directory.complete(error)))
-        yield from (each for each in found if each.says not in said)
-        said.update(each.says for each in found)
+        yield from (result for result in found if result.says not in said)
+        said.update(result.says for result in found)
 
 
 def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -77,7 +77,7 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
 
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
     yield fine(f"It {'serves' if health.is_serving else 'stands by'} on {settings.listen}")
-    yield from (refused(settings.directory.complete(each)) for each in health.faults)
+    yield from (refused(settings.directory.complete(error)) for error in health.faults)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
@@ -167,7 +167,9 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         yield wrong(says, "Upgrade Quorumseal on this machine")
     elif state.settings.jobs:
         yield fine(f"Jobs ask with --as-job {address_for_jobs(settings)}")
-    for proposal in (each for each in pending.proposals if each.policy.log.key != state.policy.log.key):
+    for proposal in (
+        proposal for proposal in pending.proposals if proposal.policy.log.key != state.policy.log.key
+    ):
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
         says = f"A new {'log' if is_new_log else 'key for the log'} waits for {awaited}"
@@ -178,7 +180,7 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         if proposal.policy.log.key not in settings.public_log_keys():
             next_step = "Before they sign, copy it here, and add it to log_key in the settings."
             yield warning("This directory lacks that new key", next_step)
-    if standbys := [visible(each.machine) for each in coordinators if not each.writes]:
+    if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
         yield fine(f"Standing by: {names_text(standbys)}")
 
 
@@ -203,9 +205,9 @@ def _judge_policy(state: LogState, at: datetime) -> DiagnosticResult:
 
 def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     sources = map(settings.source_of, settings.log_key)
-    files = [Path(each) for each in sources if not each.startswith(SSH_AGENT)]
+    files = [Path(source) for source in sources if not source.startswith(SSH_AGENT)]
     for path in filter(None, (*files, settings.passphrase_file, settings.tls_key)):
-        name = as_word(str(path))
+        name = shell_quote(str(path))
         try:
             if path.stat().st_mode & stat.S_IRWXO:  # a group may be a service's
                 yield warning(f"Other users of this machine can read {name}", "Close it", f"chmod o= {name}")
@@ -227,9 +229,9 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
 
 def _examine_places(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     files = filter(None, (file_of(settings.database), settings.high_water_mark))
-    for place in dict.fromkeys([*(each.parent for each in files), *settings.publish_to]):
-        there = next(each for each in (place, *place.parents) if os.path.exists(each))  # noqa: PTH110
-        name, free = as_word(str(place)), shutil.disk_usage(there).free
+    for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
+        there = next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+        name, free = shell_quote(str(place)), shutil.disk_usage(there).free
         if not (there.is_dir() and os.access(there, os.W_OK | os.X_OK)):
             yield wrong(f"It cannot write in {name}", "Make its user the owner, or name another directory.")
         elif free < _LOW_FREE_BYTES:

@@ -24,7 +24,7 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation
 
 ABOUT: Final = """\
@@ -59,7 +59,7 @@ def run(arguments: Namespace) -> int:
     policy_file = _choose_policy_file(arguments)
     organisation, _ = read_founders(policy_file)
     if organisation != arguments.organization:
-        reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organization}"
+        reason = f"{shell_quote(arguments.policy)} is for {organisation}, not for {arguments.organization}"
         raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
     with (
         in_directory(arguments.data_dir) as directory,
@@ -69,7 +69,7 @@ def run(arguments: Namespace) -> int:
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, offer_founding(transaction, settings))
     if arguments.json:
-        lines = {name: str(each) for name, each in invitations.items()}
+        lines = {name: str(invitation) for name, invitation in invitations.items()}
         print_json(
             {
                 "done": True,
@@ -107,7 +107,7 @@ def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) 
     screen, directory = Screen(sys.stdout), settings.directory
     screen.say(
         Severity.FACT,
-        f"The coordinator of {settings.organisation} is set up in {as_word(str(directory.path))}",
+        f"The coordinator of {settings.organisation} is set up in {shell_quote(str(directory.path))}",
     )
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(

@@ -11,7 +11,7 @@ from coordinator.process.server_certificate import read_tls
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 
 SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."
@@ -58,7 +58,7 @@ def address_for_jobs(settings: CoordinatorSettings) -> str:
 
 def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
     for invitation in invitations:
-        screen.command("", f"quorumseal join {as_word(str(invitation))}")
+        screen.command("", f"quorumseal join {shell_quote(str(invitation))}")
 
 
 def _fingerprint(settings: CoordinatorSettings) -> bytes:

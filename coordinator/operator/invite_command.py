@@ -23,7 +23,7 @@ from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Print the command by which a newcomer or an auditor joins. It replaces their
@@ -90,7 +90,7 @@ def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: b
     return UserFacingError(
         "usage.arguments",
         f"{settings.organisation} is not founded yet, and {name} is no founder",
-        f"Wait for the founding; or add them to {as_word(str(settings.directory.path / POLICY_FILE))}, and:",
+        f"Wait for the founding; or add them to {shell_quote(str(settings.directory.path / POLICY_FILE))}, and:",
         command=f"quorumseal coordinator invite {name}",
     )
 

@@ -13,7 +13,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import create_key_file
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 
 
 def make_log_key(settings: CoordinatorSettings) -> str:
@@ -30,7 +30,7 @@ def make_log_key(settings: CoordinatorSettings) -> str:
 
 
 def propose_log(storage: Storage, key: Key, *, origin: str) -> None:
-    at = cut_to_milliseconds(datetime.now(UTC))
+    at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:
             raise QuorumsealError("coordinator.not_founded")

@@ -37,8 +37,8 @@ from quorumseal.cli.prompts import read_passphrase
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.keys.sources import create_key_file
-from quorumseal.system.files import creating_file
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.system.files import write_private_file
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import SERVER_NAME
 
 _DATABASE: Final = "coordinator.db"
@@ -107,7 +107,7 @@ def making_directory(
     """Make keys and settings, and yield them.  If the caller fails, all that was made is removed."""
     address, listen = _choose_addresses(layout)
     if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
-        reason = f"{as_word(str(directory.path / taken[0]))} is there already, and nothing is overwritten"
+        reason = f"{shell_quote(str(directory.path / taken[0]))} is there already, and nothing is overwritten"
         raise UserFacingError("usage.exists", reason, "Name another directory with --data-dir.")
     is_new = not os.path.lexists(directory.path)
     try:
@@ -154,7 +154,7 @@ def open_unused_database(settings: CoordinatorSettings) -> Storage:
 
 
 def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
-    with creating_file(str(directory.path / name), replace=False) as file:
+    with write_private_file(str(directory.path / name), replace=False) as file:
         file.write(data)
 
 
@@ -162,7 +162,7 @@ def _make_private_directory(path: Path) -> None:
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
-        reason = f"Nothing can be written in {as_word(str(path))}: {error.strerror}"
+        reason = f"Nothing can be written in {shell_quote(str(path))}: {error.strerror}"
         next_step = "Mend that, or name another directory with --data-dir."
         raise UserFacingError("usage.file", reason, next_step) from None
 

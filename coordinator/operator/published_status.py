@@ -28,7 +28,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.state import LogState, outcomes_of
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _DESCRIPTION: Final = "the published status file"
 
@@ -58,9 +58,9 @@ def compare_with_published(
     with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
         if (head := load_head(writer)) is None:
             return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
-        compared = [(f"{_DESCRIPTION} {as_word(str(file))}", data) for file, data in contents.items()]
-        for name, data in writer.papers(LACKED_STATUS).items():
-            writer.put_paper(LACKED_STATUS, name, None)
+        compared = [(f"{_DESCRIPTION} {shell_quote(str(file))}", data) for file, data in contents.items()]
+        for name, data in writer.kv_items(LACKED_STATUS).items():
+            writer.kv_put(LACKED_STATUS, name, None)
             if not forget_earlier:
                 compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
         for description, data in compared:
@@ -70,7 +70,7 @@ def compare_with_published(
                 unverifiable = unverifiable or error
                 continue
             if lost := _find_lost(status, head.state, writer):
-                writer.put_paper(LACKED_STATUS, sha256(data).hexdigest(), data)
+                writer.kv_put(LACKED_STATUS, sha256(data).hexdigest(), data)
                 failure = failure or _incomplete(description, lost)
         if failure is not None:
             withdraw_drafted(writer)

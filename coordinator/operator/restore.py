@@ -20,7 +20,7 @@ from quorumseal.rules.state import LogState
 from quorumseal.system.files import open_plain_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import count_meter
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
 
@@ -67,7 +67,7 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
             raise other_log_key(settings)
 
     # The longest first: a shorter one may end under a key of the log that has been replaced since.
-    lengths = {each: _count_entries(each) for each in files if not is_backup(each)}
+    lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
     for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
         with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
             items = _showing_progress(copy, lengths[copy])
@@ -84,7 +84,7 @@ def continue_without(storage: Storage, names: Sequence[str]) -> None:
             if name not in awaited:
                 raise UserFacingError(
                     "usage.arguments",
-                    f"--without names {as_word(name)}, but the database waits for "
+                    f"--without names {shell_quote(name)}, but the database waits for "
                     f"{names_text(awaited) if awaited else 'no witness'}",
                     "Name only witnesses that have not answered. This command lists them:",
                     command="quorumseal coordinator restore",
@@ -114,7 +114,7 @@ def _organization_of(file: Path) -> str:
         return examine_backup(file, None)[0]
     if is_transfer_file(str(file)):
         return organization_in(read_transfer_file(str(file)))
-    reason = f"{as_word(str(file))} is neither a backup nor a copy of the log"
+    reason = f"{shell_quote(str(file))} is neither a backup nor a copy of the log"
     raise UserFacingError(
         "backup.unusable", reason, "Any member makes one:", command="quorumseal fetch --log FILE"
     )

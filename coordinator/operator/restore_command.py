@@ -56,7 +56,7 @@ from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
@@ -130,10 +130,10 @@ def run(arguments: Namespace) -> int:
             )
             _report_new_log(*begun, files, as_json=arguments.json)
         else:
-            named = " ".join(map(as_word, _with_status_file(files)))
+            named = " ".join(map(shell_quote, _with_status_file(files)))
             raise UserFacingError(
                 "usage.settings",
-                f"{as_word(str(directory.path))} has no settings, and no key for the log",
+                f"{shell_quote(str(directory.path))} has no settings, and no key for the log",
                 "Put your copy of its settings and keys back. If those are lost for good:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
@@ -154,7 +154,7 @@ def _require_status_file(arguments: Namespace, files: Sequence[Path]) -> None:
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
         "If you cannot get that file, add --no-status. Otherwise, download it from where consumers get it, "
         "save it in this directory, and run:",
-        command=f"quorumseal coordinator restore {' '.join(map(as_word, words))}",
+        command=f"quorumseal coordinator restore {' '.join(map(shell_quote, words))}",
     )
 
 
@@ -172,7 +172,7 @@ def _choose_settings(
     settings = read_settings(directory)
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
         reason = (
-            f"{as_word(str(directory.settings_file))} is there already, so only --database can be changed"
+            f"{shell_quote(str(directory.settings_file))} is there already, so only --database can be changed"
         )
         raise UserFacingError(
             "usage.arguments", reason, "Edit that file, or name a new directory with --data-dir."
@@ -282,7 +282,7 @@ def _continue_log(
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
     screen, directory = Screen(sys.stdout), settings.directory
-    screen.say(Severity.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
+    screen.say(Severity.FACT, f"{_entries_text(restored)} in {shell_quote(address_of(settings.database))}.")
     for text in _former_text(restored):
         screen.add(text)
     if without:
@@ -311,7 +311,7 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
         directory.command("coordinator restore status.json --new-log"),
     )
     # Naming one of several witnesses here would suggest giving up on that one.
-    name = as_word(awaited[0]) if len(awaited) == 1 else "NAME"
+    name = shell_quote(awaited[0]) if len(awaited) == 1 else "NAME"
     screen.command(
         f"If the root cannot be reached either, continue without that witness. {_RISK}",
         directory.command(f"coordinator restore status.json --without {name}"),
@@ -332,9 +332,9 @@ def _report_new_log(
     settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
 ) -> None:
     state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
-    lines = direct_members(settings, (each.name for each in agent_keys_of(state.policy)))
+    lines = direct_members(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
-        invitations = {name: str(each) for name, each in lines.items()}
+        invitations = {name: str(invitation) for name, invitation in lines.items()}
         print_json({**_restored_json(settings, restored, files), "proposed": key, "invitations": invitations})
         return
     screen = Screen(sys.stdout)
@@ -342,7 +342,9 @@ def _report_new_log(
         Severity.WAITING,
         f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}.",
     )
-    screen.say(Severity.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
+    screen.say(
+        Severity.WARNING, f"Whatever happened after {time_text(state.witness_state.at)} is given up with it."
+    )
     screen.add("If a member's copy is missing, run this again with it before anybody signs.")
     screen.add("Requests that were open must be made again in the new log.")
     _warn_if_not_compared(screen, files)

@@ -24,7 +24,7 @@ from quorumseal.keys.sources import resolve_source
 from quorumseal.record.severity import Severity
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Replace the key that signs the log. The coordinator may run meanwhile.
@@ -64,7 +64,7 @@ def _propose(
     else:
         source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
     key = Key.of(settings.open_log_key(source).public)
-    if key.id in {each.id for each in state.policy.keys}:
+    if key.id in {key.id for key in state.policy.keys}:
         raise UserFacingError("usage.arguments", "The policy lists that key already", "Name another one.")
     # The settings first: the root must never sign for a key that the coordinator cannot find.
     change_setting(
@@ -76,7 +76,9 @@ def _propose(
         return
     screen = Screen(sys.stdout)
     screen.say(Severity.WAITING, f"A new key for the log is proposed. It takes {root_text(state.root)}.")
-    screen.facts([("read to them", fingerprint(key)), ("keep a copy", as_word(settings.source_of(source)))])
+    screen.facts(
+        [("read to them", fingerprint(key)), ("keep a copy", shell_quote(settings.source_of(source)))]
+    )
     screen.add("Each standby needs that key, and the new log_key in its settings, before they sign.")
     screen.command("They run:", "quorumseal policy sign")
     screen.command("Then, here:", settings.directory.command("coordinator rotate-key"))
@@ -91,7 +93,7 @@ def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
         return
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, "The new key signs the log, and the settings name it alone.")
-    screen.facts(("destroy", as_word(each)) for each in retired)
+    screen.facts(("destroy", shell_quote(each)) for each in retired)
     screen.command(
         "Make a backup that has the change:", settings.directory.command("coordinator backup FILE")
     )

@@ -59,7 +59,7 @@ def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:
         raise coordinator.writer.failure
     if not signals:
         _log.critical("A part of the coordinator has ended. Keep this running log, and start it again")
-        return ExitCode.DEFECT
+        return ExitCode.INTERNAL_ERROR
     return ExitCode.DONE
 
 

@@ -21,7 +21,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.system.files import reading
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Release a file of yours as a team of three would. You play alice, who asks, and
@@ -63,7 +63,7 @@ def run(arguments: Namespace) -> int:
             trust = kept / "trust.json"
             words = ["verify", str(file), "--bundle", str(bundle), "--trust", str(trust), "--allow-demo"]
             demo.verify(file, words)
-    verify = f"quorumseal {' '.join(map(as_word, words))}"
+    verify = f"quorumseal {' '.join(map(shell_quote, words))}"
     if arguments.json:
         print_json({"done": True, "directory": str(kept), "bundle": str(bundle), "verify": verify})
     else:
@@ -120,12 +120,12 @@ class _Demo:
 
     def verify(self, file: Path, words: Sequence[str]) -> None:
         """Run ``verify`` as a consumer would, and show its output."""
-        self._show("A consumer verifies the file, offline", f"verify {as_word(file.name)} …")
+        self._show("A consumer verifies the file, offline", f"verify {shell_quote(file.name)} …")
         self._screen.line()
         self._finish(_CONSUMER, self._start(_CONSUMER, words, stdout=self._stream.fileno()))
 
     def _sign(self, name: str, does: str, words: Sequence[str], file: Path) -> None:
-        self._show(f"{name} {does}", " ".join([*words, as_word(file.name)]))
+        self._show(f"{name} {does}", " ".join([*words, shell_quote(file.name)]))
         if not self._is_played:
             self._finish(name, self._start(name, [*words, str(file), "--yes"]))
             return
@@ -191,12 +191,14 @@ def _interrupts_deferred() -> Iterator[None]:
     """An interrupt while a process starts would leave one that nobody knows of."""
     came: list[int] = []
     interrupts = signal.SIGHUP, signal.SIGINT, signal.SIGTERM
-    handlers = {each: signal.signal(each, lambda number, _: came.append(number)) for each in interrupts}
+    handlers = {
+        signals: signal.signal(signals, lambda number, _: came.append(number)) for signals in interrupts
+    }
     try:
         yield
     finally:
-        for each, handler in handlers.items():
-            signal.signal(each, handler)
+        for signals, handler in handlers.items():
+            signal.signal(signals, handler)
         if came:
             signal.raise_signal(came[0])
 
@@ -216,7 +218,7 @@ def _draw_end(screen: Screen, release: str, verify: str) -> None:
     screen.say(Severity.PROVED, f"{release} is released, as a demo: alice, bob and carol approved it")
     screen.add("The coordinator has stopped, and all keys are deleted.")
     if shutil.which("quorumseal") is None:
-        programs = as_word(str(Path(sys.executable).parent))
+        programs = shell_quote(str(Path(sys.executable).parent))
         screen.command("To type its commands:", f'export PATH={programs}:"$PATH"')
     screen.line("To verify the file again:")
     screen.command("", verify)

@@ -23,7 +23,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, field
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _VALID_FROM: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _VALID_UNTIL: Final = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
@@ -39,7 +39,10 @@ class ServerTls(Frozen):
 
     @property
     def expires(self) -> datetime:
-        return min(each.not_valid_after_utc for each in x509.load_pem_x509_certificates(self.certificate))
+        return min(
+            certificate.not_valid_after_utc
+            for certificate in x509.load_pem_x509_certificates(self.certificate)
+        )
 
     @property
     def der(self) -> bytes:
@@ -83,7 +86,7 @@ def read_tls(certificate: Path, key: Path) -> ServerTls:
         x509.load_pem_x509_certificates(read.certificate)
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=lambda: b"")
     except (OSError, ValueError, FormatError):
-        both = f"{as_word(str(certificate))} and {as_word(str(key))}"
+        both = f"{shell_quote(str(certificate))} and {shell_quote(str(key))}"
         reason = f"{both} are not a certificate and its unencrypted key"
         raise UserFacingError(
             "usage.settings", reason, "Put both back from the same copy, or have a new pair issued."

@@ -24,12 +24,12 @@ class AddOnStore:
         self.troubles: dict[tuple[str, str], UserFacingError] = {}
         """By add-on and release; the release is empty if the whole add-on fails."""
 
-    def recall(self, add_on: str, name: str) -> bytes | None:
+    def get_value(self, add_on: str, name: str) -> bytes | None:
         with self._writer.storage.reading() as transaction:
             return _recall(transaction, add_on, name)
 
-    def remember(self, add_on: str, name: str, data: bytes | None) -> None:
-        self._writer.run(lambda batch: batch.transaction.put_paper(f"add-on {add_on}", name, data)).result()
+    def put_value(self, add_on: str, name: str, data: bytes | None) -> None:
+        self._writer.run(lambda batch: batch.transaction.kv_put(f"add-on {add_on}", name, data)).result()
 
     def put_files(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
         """Replace all that an add-on has beside one bundle."""
@@ -37,31 +37,37 @@ class AddOnStore:
 
         def put(batch: Batch) -> None:
             stale = (
-                each for each in batch.transaction.papers(_kind(release)) if each.startswith(f"{add_on}/")
+                paper
+                for paper in batch.transaction.kv_items(_kind(release))
+                if paper.startswith(f"{add_on}/")
             )
             for path, data in {**dict.fromkeys(stale), **paths}.items():
-                batch.transaction.put_paper(_kind(release), path, data)
+                batch.transaction.kv_put(_kind(release), path, data)
 
         self._writer.run(put).result()
 
-    def find_undelivered(self, case: CeremonyState) -> tuple[PendingDelivery, ...]:
+    def find_undelivered(self, ceremony_state: CeremonyState) -> tuple[PendingDelivery, ...]:
         missing = []
         for add_on in sorted(self.expected):
-            had = find_delivered(self.recall, add_on, case.release)
-            if had is None or not had.is_done or had.request != case.request.digest:
-                trouble = self.troubles.get((add_on, case.release)) or self.troubles.get((add_on, ""))
+            had = find_delivered(self.recall, add_on, ceremony_state.release)
+            if had is None or not had.is_done or had.request != ceremony_state.request.digest:
+                trouble = self.troubles.get((add_on, ceremony_state.release)) or self.troubles.get(
+                    (add_on, "")
+                )
                 missing.append(PendingDelivery(add_on=add_on, trouble=trouble.reason if trouble else ""))
         return tuple(missing)
 
-    def find_files(self, case: CeremonyState) -> dict[str, bytes]:
+    def find_files(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
         """Leave out what is still to be withdrawn of an earlier release of its version."""
         with self._writer.storage.reading() as transaction:
 
             def is_own(path: str) -> bool:
-                had = find_delivered(partial(_recall, transaction), path.partition("/")[0], case.release)
-                return had is None or had.request == case.request.digest
+                had = find_delivered(
+                    partial(_recall, transaction), path.partition("/")[0], ceremony_state.release
+                )
+                return had is None or had.request == ceremony_state.request.digest
 
-            files = files_beside(transaction, case.release)
+            files = files_beside(transaction, ceremony_state.release)
             return {path: data for path, data in files.items() if is_own(path)}
 
 
@@ -71,7 +77,7 @@ def _recall(transaction: Transaction, add_on: str, name: str) -> bytes | None:
 
 def files_beside(transaction: Transaction, release: str) -> Mapping[str, bytes]:
     """Return them by ``ADD_ON/NAME``."""
-    return transaction.papers(_kind(release))
+    return transaction.kv_items(_kind(release))
 
 
 def _kind(release: str) -> str:

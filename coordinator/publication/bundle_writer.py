@@ -75,17 +75,21 @@ class BundleWriter:
         name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
-                case = load_case(transaction, request)
-                name, bundle = bundle_name(case), write_bundle(case, transaction)
-                stands = case.request.action.releases and (
-                    standing_of(case, head.state, transaction, at=self._writer.clock.now()).condition
+                ceremony_state = load_case(transaction, request)
+                name, bundle = bundle_name(ceremony_state), write_bundle(ceremony_state, transaction)
+                stands = ceremony_state.request.action.releases and (
+                    standing_of(
+                        ceremony_state, head.state, transaction, at=self._writer.clock.now()
+                    ).condition
                     is Validity.GOOD
                 )
             if stands:
-                undelivered = self.shelf.find_undelivered(case)  # first: what it calls delivered is there
-                beside = self.shelf.find_files(case)
+                undelivered = self.shelf.find_undelivered(
+                    ceremony_state
+                )  # first: what it calls delivered is there
+                beside = self.shelf.find_files(ceremony_state)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
-        places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
+        places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
         return PublishedRelease(
             bundle_name=name,
             bundle=bundle,
@@ -170,12 +174,15 @@ class DirectorySync:
             with self._writer.storage.reading(end) as transaction:
                 transaction.cache = LabelCache()  # each bundle asks for its policy several times
                 cases = witnessed_since(transaction, position)
-                bundles = [(bundle_name(case), write_bundle(case, transaction)) for case in cases]
+                bundles = [
+                    (bundle_name(ceremony_state), write_bundle(ceremony_state, transaction))
+                    for ceremony_state in cases
+                ]
                 bookmark = _bookmark_at(transaction, end)
             for name, bundle in bundles:
                 self._directory.add(name, bundle)
-            for case in cases:
-                self.bring_beside(case.release)
+            for ceremony_state in cases:
+                self.bring_beside(ceremony_state.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end

@@ -25,8 +25,8 @@ _PLAUSIBLE_SILENCE: Final = (timedelta(days=1), timedelta(days=30))
 """A status is fresh for longer than the first, and is of no use after the second without a witness."""
 
 
-def write_bundle(case: CeremonyState, transaction: Transaction) -> bytes:
-    return write_file(make_bundle(case, transaction, partial(prove, transaction)))
+def write_bundle(ceremony_state: CeremonyState, transaction: Transaction) -> bytes:
+    return write_file(make_bundle(ceremony_state, transaction, partial(prove, transaction)))
 
 
 class StatusSigner:
@@ -49,7 +49,7 @@ class StatusSigner:
             if error := self._writer.find_reason_not_to_sign():
                 raise error
             at, state = self._date_for(head), head.state
-            news = state.policy.digest, state.ledger.head, state.witnessing.proving
+            news = state.policy.digest, state.witness_state.head, state.cosignatures.proving
             if self._signed is not None:
                 signed_news, signed_at, status = self._signed
                 if signed_news == news and abs(at - signed_at) < SIGNED_ANEW_AFTER:
@@ -59,7 +59,7 @@ class StatusSigner:
 
     def _date_for(self, head: LogHead) -> datetime:
         """Consumers refuse a date in the future.  So trust an unconfirmed clock only where it is needed."""
-        now, newest = self._writer.clock.now(), head.state.ledger.at
+        now, newest = self._writer.clock.now(), head.state.witness_state.at
         shortest, longest = _PLAUSIBLE_SILENCE
         return now if self._writer.clock.has_agreed or shortest < now - newest <= longest else newest
 
@@ -85,7 +85,7 @@ class _RememberedCommits:
         if first != self._first or transaction.size < self._size:
             self._commits, self._first, self._size = [], first, 0
         found = transaction.find(index_keys.COMMITS, newest=transaction.size - self._size)
-        self._commits += (each for each in found if each.position >= self._size)
+        self._commits += (stored for stored in found if stored.position >= self._size)
         self._transaction, self._size = transaction, transaction.size
 
     def find(
@@ -93,4 +93,4 @@ class _RememberedCommits:
     ) -> Sequence[StoredEntry]:
         if label != index_keys.COMMITS or newest is not None:
             return self._transaction.find(label, newest=newest, before=before)
-        return [each for each in self._commits if before is None or each.position < before]
+        return [stored for stored in self._commits if before is None or stored.position < before]

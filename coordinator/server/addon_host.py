@@ -34,12 +34,12 @@ _ENTRIES_AT_ONCE: Final = 100
 class CoordinatorHost:
     """An ``OutletHost`` for several services, each in a thread of its own."""
 
-    def __init__(self, writer: Writer, publisher: BundleWriter, settings_file: Path) -> None:
-        self.settings_file, self._writer, self._shelf = settings_file, writer, publisher.shelf
+    def __init__(self, writer: Writer, bundle_writer: BundleWriter, settings_file: Path) -> None:
+        self.settings_file, self._writer, self._shelf = settings_file, writer, bundle_writer.shelf
         self._grown, self._seen = threading.Condition(), threading.local()
-        self.published, self.has_published = publisher.get_published, publisher.has_published
-        self.recall, self.remember = publisher.shelf.recall, publisher.shelf.remember
-        self.put_beside = publisher.put_beside
+        self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
+        self.get_value, self.put_value = bundle_writer.shelf.get_value, bundle_writer.shelf.put_value
+        self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
         writer.watch(self._wake)
@@ -74,18 +74,20 @@ class CoordinatorHost:
             return transaction.attachments(digests)
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        by_digest = {each.digest: each for each in attachments}
+        by_digest = {attachment.digest: attachment for attachment in attachments}
         self._writer.run(
             partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
         ).result()
 
     def check_invitation(self, key_id: str) -> None:
         with self._writer.storage.reading() as transaction:
-            papers, head = load_papers(transaction), self._writer.head
-        invitation = papers.vouchers.get(key_id)
+            snapshot, head = load_papers(transaction), self._writer.head
+        invitation = snapshot.vouchers.get(key_id)
         if invitation is None or invitation.page is None:
             raise QuorumsealError("enrollment.voucher")
-        check_usable(invitation, MemberDirectory(papers, None if head is None else head.state), at=self.now())
+        check_usable(
+            invitation, MemberDirectory(snapshot, None if head is None else head.state), at=self.now()
+        )
 
     def enroll(self, envelope: Envelope) -> None:
         self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organisation)).result()
@@ -103,11 +105,11 @@ class CoordinatorHost:
         ]
 
     def renew_status(self, max_age: timedelta) -> None:
-        self._writer.run(lambda batch: batch.step.renew_status(max_age)).result()
+        self._writer.run(lambda batch: batch.step.refresh_status(max_age)).result()
 
     def proposals(self) -> Sequence[Proposal]:
         with self._writer.storage.reading() as transaction:
-            return [each.proposal for each in load_papers(transaction).proposals.values()]
+            return [proposal.proposal for proposal in load_papers(transaction).proposals.values()]
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler

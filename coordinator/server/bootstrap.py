@@ -9,7 +9,7 @@ from quorumseal.governance.bootstrap import read_founders
 from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES
 from quorumseal.kernel.signers import Key
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def origin_of(organisation: str, first_key: Key) -> str:
@@ -21,7 +21,9 @@ def read_policy_file(path: str) -> str:
     try:
         return read_bytes(path, MAX_POLICY_FILE_BYTES).decode()
     except (UnicodeDecodeError, FormatError):
-        raise UserFacingError("usage.file", f"{as_word(path)} is no policy.toml", "Check the name.") from None
+        raise UserFacingError(
+            "usage.file", f"{shell_quote(path)} is no policy.toml", "Check the name."
+        ) from None
 
 
 def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> tuple[str, ...]:
@@ -30,7 +32,7 @@ def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> t
     policy_file = read_policy_file(path)
     organisation, founders = read_founders(policy_file)
     if organisation != settings.organisation:
-        reason = f"{as_word(path)} is for {organisation}, not for {settings.organisation}"
+        reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
         raise UserFacingError("usage.settings", reason, "Correct its name there.")
     log_key = settings.public_log_keys()[0]
     store_founding(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)

@@ -30,7 +30,7 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
     """Whether the root is asked to start a new log with this directory's key."""
     own, pending = settings.public_log_keys(), read_pending(transaction, state, at=datetime.now(UTC))
-    logs = (each.policy.log for each in pending.proposals)
+    logs = (proposal.policy.log for proposal in pending.proposals)
     return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
 
 

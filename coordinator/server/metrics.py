@@ -42,7 +42,7 @@ class Metrics(Collector):
         for name, about, value in _gauges(now):
             yield GaugeMetricFamily(f"quorumseal_{name}", about, value)
         faults = GaugeMetricFamily("quorumseal_fault", "1 for each fault that doctor names", labels=["code"])
-        for code in sorted({each.code for each in now.health.faults}):
+        for code in sorted({error.code for error in now.health.faults}):
             faults.add_metric([code], 1)
         yield faults
 
@@ -56,7 +56,7 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
         return
     yield "policy_expiry_timestamp_seconds", "when releases stop", state.policy.expires.timestamp()
     yield "log_entries", "of all logs of the organization; there are never fewer", state.size
-    yield "open_requests", "that are not yet decided", len(state.open)
-    actions = [each.request.action for each in state.open.values()]
+    yield "open_requests", "that are not yet decided", len(state.open_ceremonies)
+    actions = [ceremony_state.request.action for ceremony_state in state.open_ceremonies.values()]
     yield "open_break_glass", "that can still be vetoed", actions.count(Action.BREAK_GLASS)
     yield "blocked_keys", "that the policy still lists", len(state.blocked)

@@ -55,7 +55,7 @@ class MonitoringServer:
                 if self.path == "/health":
                     now = health()
                     # Whoever restarts a coordinator that is ill must not do so for an add-on.
-                    is_ill = any(each.code != ADD_ON_FAILED for each in now.faults)
+                    is_ill = any(error.code != ADD_ON_FAILED for error in now.faults)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_ill else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
                 elif self.path == "/ready":  # for a load balancer, which must send nobody to a standby
@@ -129,8 +129,8 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
 
 def _write_health(health: Health, settings: CoordinatorSettings) -> bytes:
     faults = [
-        {"code": each.code, "reason": each.reason, "next_step": each.next_step, "command": each.command}
-        for each in health.faults
+        {"code": error.code, "reason": error.reason, "next_step": error.next_step, "command": error.command}
+        for error in health.faults
     ]
     return json.dumps({"listen": settings.listen, "serving": health.is_serving, "faults": faults}).encode()
 
@@ -140,8 +140,11 @@ def _read_health(data: bytes, settings: CoordinatorSettings) -> Health:
     fields.require_constant("listen", settings.listen)
     faults = (
         UserFacingError(
-            each.text("code"), each.text("reason"), each.text("next_step"), command=each.text("command")
+            reader.text("code"),
+            reader.text("reason"),
+            reader.text("next_step"),
+            command=reader.text("command"),
         )
-        for each in fields.objects("faults")
+        for reader in fields.objects("faults")
     )
     return Health(is_serving=fields.flag("serving"), faults=tuple(faults))

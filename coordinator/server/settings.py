@@ -21,7 +21,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
@@ -46,7 +46,7 @@ class DataDirectory(Frozen):
 
     def command(self, words: str) -> str:
         """Return a command about this directory, ready to be pasted."""
-        return f"quorumseal {words}" + (f" --data-dir {as_word(str(self.path))}" if self.is_named else "")
+        return f"quorumseal {words}" + (f" --data-dir {shell_quote(str(self.path))}" if self.is_named else "")
 
     def complete(self, error: UserFacingError) -> UserFacingError:
         """Name this directory in an error's command: the parts that refuse do not know it."""
@@ -103,7 +103,7 @@ class CoordinatorSettings(Frozen):
         if self.is_missing(log_key):
             raise UserFacingError(
                 "usage.settings",
-                f"The log's key {as_word(self.source_of(log_key))} is not there",
+                f"The log's key {shell_quote(self.source_of(log_key))} is not there",
                 "Put your copy back, or correct log_key in the settings. If it is lost for good:",
                 command="quorumseal coordinator restore FILE status.json --new-log",
             )
@@ -112,7 +112,7 @@ class CoordinatorSettings(Frozen):
     def open_log_key(self, log_key: str) -> PrivateKey:
         key = unlock_key(self._require_source(log_key), self.passphrase_file)
         if key.public.scheme is not Scheme.ED25519:
-            reason = f"{as_word(log_key)} cannot sign a log: it is no plain Ed25519 key"
+            reason = f"{shell_quote(log_key)} cannot sign a log: it is no plain Ed25519 key"
             raise UserFacingError("usage.settings", reason, "Name another key.")
         return key
 
@@ -124,7 +124,7 @@ def read_settings(directory: DataDirectory) -> CoordinatorSettings:
     if not os.path.lexists(directory.settings_file) and (
         os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
     ):
-        reason = f"There is no coordinator in {as_word(str(directory.path))}"
+        reason = f"There is no coordinator in {shell_quote(str(directory.path))}"
         next_step = "Name its directory with --data-dir, or set one up: quorumseal coordinator init --help"
         raise UserFacingError("usage.settings", reason, next_step)
     with reading_settings(directory.settings_file) as fields:
@@ -187,6 +187,6 @@ def change_setting(directory: DataDirectory, name: str, value: str | list[str]) 
         written, lambda _: setting_line(name, value), directory.settings_file.read_text(), count=1
     )
     if not found:
-        reason = f"{as_word(str(directory.settings_file))} has {name} in a form that cannot be changed"
+        reason = f"{shell_quote(str(directory.settings_file))} has {name} in a form that cannot be changed"
         raise UserFacingError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
     replace_file(str(directory.settings_file), text.encode())

@@ -23,7 +23,7 @@ class LabelCache:
 
     def keep(self, label: str, found: Sequence[StoredEntry]) -> None:
         self._found[label] = [*found]
-        self._count(_BYTES_PER_LABEL + sum(len(each.entry.data) for each in found))
+        self._count(_BYTES_PER_LABEL + sum(len(stored.entry.data) for stored in found))
 
     def add(self, label: str, logged: StoredEntry) -> None:
         if label in self._found:

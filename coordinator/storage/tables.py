@@ -18,7 +18,7 @@ from sqlalchemy import (
 
 from coordinator.storage.errors import RESTORE
 from quorumseal.errors import UserFacingError
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
 VERSION: Final = 2
@@ -123,7 +123,7 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
     if expected not in (None, row.organisation):
         raise UserFacingError(
             "coordinator.other_organization",
-            f"this database belongs to {as_word(row.organisation)}, not to {expected}",
+            f"this database belongs to {shell_quote(row.organisation)}, not to {expected}",
             "Name this organization's own database.",
         )
     if row.version < VERSION:

@@ -5,7 +5,7 @@ from datetime import datetime
 
 from quorumseal.frozen import replace
 from quorumseal.rules.state import LogState
-from quorumseal.rules.state_machine import next_change
+from quorumseal.rules.state_machine import next_timer_at
 
 
 class TimerSchedule:
@@ -19,7 +19,11 @@ class TimerSchedule:
         if self._known is not None:
             old, old_due = self._known
             if at < old_due and old.policy is state.policy and old.blocked == state.blocked:
-                changed = {name: case for name, case in state.open.items() if old.open.get(name) is not case}
-                due = min(old_due, next_change(replace(state, open=changed)))
-        self._known = state, due or next_change(state)
+                changed = {
+                    name: ceremony_state
+                    for name, ceremony_state in state.open_ceremonies.items()
+                    if old.open_ceremonies.get(name) is not ceremony_state
+                }
+                due = min(old_due, next_timer_at(replace(state, open_ceremonies=changed)))
+        self._known = state, due or next_timer_at(state)
         return self._known[1] <= at

@@ -20,7 +20,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 MAX_DIFF_SECONDS: Final = 300.0
 _MAX_DRAWN_BYTES: Final = 256 << 20
@@ -49,19 +49,21 @@ class DiffParams(JsonObject):
     """A git repository or a commit on this machine."""
 
 
-def ask_for_diff(wish: DiffParams) -> str:
+def ask_for_diff(params: DiffParams) -> str:
     """Return the change as it is drawn."""
     if not DIFF_READERS:
         raise UserFacingError(
             "usage.install", "The change needs the add-on inspect", "Install all of Quorumseal."
         )
-    question = json.dumps(wish.to_json()).encode()
+    question = json.dumps(params.to_json()).encode()
     try:
         return ask_child(
             DIFF_READERS[0], question, max_bytes=_MAX_DRAWN_BYTES, max_seconds=MAX_DIFF_SECONDS
         ).decode()
     except QuorumsealError:
-        next_step = "Check that --source names a git repository or a commit." if wish.source else "Try again."
+        next_step = (
+            "Check that --source names a git repository or a commit." if params.source else "Try again."
+        )
         raise UserFacingError("review.diff", "The change could not be read", next_step) from None
 
 
@@ -80,7 +82,7 @@ def show_diff(drawn: str, form: DiffFormat, stream: TextIO) -> object:
         raise UserFacingError(
             "usage.file", reason, "Make room, or name another directory in TMPDIR."
         ) from None
-    Screen(stream).say(Severity.FACT, f"The change is in {as_word(file.name)}, which only you can read")
+    Screen(stream).say(Severity.FACT, f"The change is in {shell_quote(file.name)}, which only you can read")
     if sys.stdout.isatty():
         webbrowser.open(Path(file.name).as_uri())
     return {"page": file.name}

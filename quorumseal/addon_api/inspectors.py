@@ -90,28 +90,28 @@ class InspectionResult(JsonObject):
     def unanswered(cls, says: str) -> "InspectionResult":
         """Whoever can crash or stall an inspector must gain nothing: this is the worst that it could say."""
         return cls(
-            findings=(Finding(code=INSPECTOR_FAILED, mark=Severity.ALARM, says=says),),
+            findings=(Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says),),
             failed=INSPECTED_CHECKS,
         )
 
 
 def inspect(
-    sample: InspectionInput,
+    inputs: InspectionInput,
     modules: Sequence[str] = INSPECTORS,
     *,
     max_seconds: float = MAX_INSPECTION_SECONDS,
 ) -> InspectionResult:
     """Return what all inspectors found."""
-    answers = [_ask(module, sample, max_seconds) for module in modules]
+    answers = [_ask(module, inputs, max_seconds) for module in modules]
     return InspectionResult(
-        findings=tuple(finding for each in answers for finding in each.findings),
-        checks=frozenset(check for each in answers for check in each.checks),
-        failed=frozenset(check for each in answers for check in each.failed),
+        findings=tuple(finding for result in answers for finding in result.findings),
+        checks=frozenset(check for result in answers for check in result.checks),
+        failed=frozenset(check for result in answers for check in result.failed),
     )
 
 
-def _ask(module: str, sample: InspectionInput, max_seconds: float) -> InspectionResult:
-    question = json.dumps(sample.to_json()).encode()
+def _ask(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
+    question = json.dumps(inputs.to_json()).encode()
     try:
         written = ask_child(module, question, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
         return InspectionResult.read(FieldReader(read_json(written, max_bytes=MAX_INSPECTION_BYTES)))

@@ -42,10 +42,10 @@ class SubscriberHost(AddOnHost, Protocol):
     def proposals(self) -> Sequence[Proposal]:
         """Return those that wait for signatures, or for their turn."""
 
-    def recall(self, add_on: str, name: str) -> bytes | None:
+    def get_value(self, add_on: str, name: str) -> bytes | None:
         """Return what an add-on has kept in the database."""
 
-    def remember(self, add_on: str, name: str, data: bytes | None) -> None: ...
+    def put_value(self, add_on: str, name: str, data: bytes | None) -> None: ...
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         """Have this answer what agents send by ``AgentHost.call``."""

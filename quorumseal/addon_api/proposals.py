@@ -11,6 +11,6 @@ from quorumseal.governance.policy_config import PolicyConfig
 _POLICY_EDIT: Final = "signer_agent.organization.edit_command"
 
 
-def propose(arguments: Namespace, plan: PolicyConfig, wishes: PolicyEditOptions) -> None:
+def propose(arguments: Namespace, config: PolicyConfig, edit_options: PolicyEditOptions) -> None:
     """Go on as ``policy edit`` does.  The arguments have the host's options, and ``--yes``."""
-    import_module(_POLICY_EDIT).propose_for_add_on(arguments, plan, wishes)
+    import_module(_POLICY_EDIT).propose_for_add_on(arguments, config, edit_options)

@@ -44,8 +44,8 @@ def publish_beside(
     ReleaseExporter(
         host,
         add_on,
-        publish=lambda case: host.put_beside(add_on, case.release, make(case)),
-        withdraw=lambda case: host.put_beside(add_on, case.release, {}),
+        publish=lambda ceremony_state: host.put_beside(add_on, ceremony_state.release, make(ceremony_state)),
+        withdraw=lambda ceremony_state: host.put_beside(add_on, ceremony_state.release, {}),
         edition=edition,
     ).follow(stop)
 
@@ -77,28 +77,31 @@ class ReleaseExporter:
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Note what is new in the log, and deliver what is due."""
-        kept = self._host.recall(self._add_on, AGENDA)
-        agenda = DeliveryCursor() if kept is None else read_file(kept, DeliveryCursor)
-        if self._host.entries(agenda.position, wait_seconds=wait_seconds):
+        kept = self._host.get_value(self._add_on, AGENDA)
+        cursor = DeliveryCursor() if kept is None else read_file(kept, DeliveryCursor)
+        if self._host.entries(cursor.position, wait_seconds=wait_seconds):
             with self._host.log() as (state, history):
-                touched = [each.release for each in touched_since(agenda.position, state, history)]
+                touched = [
+                    ceremony_state.release
+                    for ceremony_state in touched_since(cursor.position, state, history)
+                ]
             for release in touched:
                 self._put_off.pop(release, None)
-            agenda = DeliveryCursor(
-                position=state.size, due=tuple(dict.fromkeys([*touched[::-1], *agenda.due]))
+            cursor = DeliveryCursor(
+                position=state.size, due=tuple(dict.fromkeys([*touched[::-1], *cursor.due]))
             )
         elif not self._host.is_serving:
             return
         ends_at = time.monotonic() + WAIT_SECONDS  # what has just been revoked must not wait for a backlog
         settled = set()
-        for release in sorted(agenda.due, key=lambda each: self._put_off.get(each, (0.0,))[0]):
+        for release in sorted(cursor.due, key=lambda each: self._put_off.get(each, (0.0,))[0]):
             if stop.is_set() or time.monotonic() > ends_at:
                 break
             if self._try(release):
                 settled.add(release)
-        agenda = replace(agenda, due=tuple(each for each in agenda.due if each not in settled))
-        if (written := write_file(agenda)) != kept:
-            self._host.remember(self._add_on, AGENDA, written)
+        cursor = replace(cursor, due=tuple(each for each in cursor.due if each not in settled))
+        if (written := write_file(cursor)) != kept:
+            self._host.put_value(self._add_on, AGENDA, written)
 
     def _try(self, release: str) -> bool:
         due, pause = self._put_off.get(release, (0, WAIT_SECONDS))
@@ -117,34 +120,46 @@ class ReleaseExporter:
         with self._host.log() as (state, history):
             cases = labelled_cases(history, index_keys.released(*release.split("@", 1)))
             conditions = {
-                standing_of(each, state, history, at=self._host.now()).condition: each
-                for each in cases
-                if each.release == release
+                standing_of(ceremony_state, state, history, at=self._host.now()).condition: ceremony_state
+                for ceremony_state in cases
+                if ceremony_state.release == release
             }
             earlier = None if had is None else load_case(history, had.request)
-        case = conditions.get(Validity.GOOD)
+        ceremony_state = conditions.get(Validity.GOOD)
         wanted = (
-            DeliveryRecord(request=case.request.digest, edition=self._edition(state, case)) if case else None
+            DeliveryRecord(
+                request=ceremony_state.request.digest, edition=self._edition(state, ceremony_state)
+            )
+            if ceremony_state
+            else None
         )
         if had is not None and earlier is not None and replace(had, is_done=False) != wanted:
-            keep_delivered(self._host.remember, self._add_on, release, replace(had, is_done=False))
+            keep_delivered(self._host.put_value, self._add_on, release, replace(had, is_done=False))
             self._withdraw(earlier)
-            keep_delivered(self._host.remember, self._add_on, release, had := None)
-        if case is not None and wanted is not None and not (had and had.is_done):
-            keep_delivered(self._host.remember, self._add_on, release, wanted)  # half of it is withdrawn, too
-            self._publish(case)
-            keep_delivered(self._host.remember, self._add_on, release, replace(wanted, is_done=True))
+            keep_delivered(self._host.put_value, self._add_on, release, had := None)
+        if ceremony_state is not None and wanted is not None and not (had and had.is_done):
+            keep_delivered(
+                self._host.put_value, self._add_on, release, wanted
+            )  # half of it is withdrawn, too
+            self._publish(ceremony_state)
+            keep_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions
 
 
 def touched_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
     """Yield the releases whose standing the entries from a position on may have changed."""
-    yield from (each for each in witnessed_since(history, position) if each.request.action.releases)
+    yield from (
+        ceremony_state
+        for ceremony_state in witnessed_since(history, position)
+        if ceremony_state.request.action.releases
+    )
     most = max(state.size - position, 1)
     stops = (
-        each for each in history.find(index_keys.revocations(), newest=most) if each.position >= position
+        stored
+        for stored in history.find(index_keys.revocations(), newest=most)
+        if stored.position >= position
     )
-    products = {load_case(history, each.entry.ceremony or "").request.product for each in stops}
+    products = {load_case(history, stored.entry.ceremony or "").request.product for stored in stops}
     for product in products:  # a revocation reaches its bytes under any version (V6)
         yield from labelled_cases(history, index_keys.released(product))
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
@@ -152,4 +167,4 @@ def touched_since(position: int, state: LogState, history: LogHistory) -> Iterat
         has_other_keys = (old.revoked_keys, old.release_keys) != (new.revoked_keys, new.release_keys)
         if has_other_keys or old.log.origin != new.log.origin:
             cases = labelled_cases(history, index_keys.COMMITS)
-            yield from (each for each in cases if each.request.action.releases)
+            yield from (ceremony_state for ceremony_state in cases if ceremony_state.request.action.releases)

@@ -12,7 +12,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.system.files import not_plain, open_plain_file, reading
 from quorumseal.terminal.screen import Progress
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
 _SAME_DIRECTORY: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
@@ -37,12 +37,16 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Un
             found.append(find_file(path))
             continue
         _refuse_link(path)
-        inside = [each for each in _walk(path) if os.path.abspath(each.path) not in left_out]
+        inside = [
+            unhashed_file
+            for unhashed_file in _walk(path)
+            if os.path.abspath(unhashed_file.path) not in left_out
+        ]
         if not inside:
             raise UserFacingError(
-                "usage.file", f"{as_word(path)} holds no files", "Name the files themselves."
+                "usage.file", f"{shell_quote(path)} holds no files", "Name the files themselves."
             )
-        found += sorted(inside, key=lambda each: os.fsencode(each.name_in_directory or ""))
+        found += sorted(inside, key=lambda file: os.fsencode(file.name_in_directory or ""))
     return found
 
 
@@ -53,17 +57,17 @@ def find_file(path: str) -> UnhashedFile:
 
 
 def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[ArtifactFile, ...]:
-    total, done = sum(each.size for each in found), 0
+    total, done = sum(file.size for file in found), 0
     files, buffer = [], memoryview(bytearray(_PIECE_BYTES))
     try:
-        for each in found:
-            in_directory, digest = each.name_in_directory is not None, hashlib.sha256()
-            with open_plain_file(each.path, follow_link=False) as file:
+        for unhashed_file in found:
+            in_directory, digest = unhashed_file.name_in_directory is not None, hashlib.sha256()
+            with open_plain_file(unhashed_file.path, follow_link=False) as file:
                 while count := file.readinto(buffer):
                     digest.update(buffer[:count])
                     done += count
                     progress(done, total)
-            path = each.name_in_directory or each.path.replace(os.sep, "/")
+            path = unhashed_file.name_in_directory or unhashed_file.path.replace(os.sep, "/")
             files.append(ArtifactFile(path=path, sha256=digest.digest(), in_directory=in_directory))
     finally:
         progress(total, total)
@@ -74,7 +78,7 @@ def _refuse_link(path: str) -> None:
     """It may lead elsewhere for the program that uses it."""
     if os.path.islink(re.sub(_SAME_DIRECTORY, "", path)):
         raise UserFacingError(
-            "usage.file", f"{as_word(path)} is a link", "Name the file or directory itself."
+            "usage.file", f"{shell_quote(path)} is a link", "Name the file or directory itself."
         )
 
 

@@ -12,7 +12,7 @@ from quorumseal.kernel.artifact_files import ArtifactFile, match_files
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.terminal.screen import Progress
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class HashedFile(Frozen):
@@ -36,10 +36,10 @@ def find_artifacts(
     directories = [path for path in named if os.path.isdir(path)]
     files = [find_file(path) for path in named if path not in directories]
     hashed = [
-        HashedFile(artifact=_artifact_of(request, found, each.sha256), path=found.path, sha256=each.sha256)
-        for found, each in zip(files, hash_files(files, progress), strict=True)
+        HashedFile(artifact=_artifact_of(request, found, file.sha256), path=found.path, sha256=file.sha256)
+        for found, file in zip(files, hash_files(files, progress), strict=True)
     ]
-    known = {each.artifact for each in hashed}
+    known = {file.artifact for file in hashed}
     places = [
         place
         for directory in (*directories, *usual_directories)
@@ -51,8 +51,8 @@ def find_artifacts(
         if artifact.uri is None and artifact not in known and (path := _find_below(places, artifact.name))
     }
     return hashed + [
-        HashedFile(artifact=artifact, path=found.path, sha256=each.sha256)
-        for (artifact, found), each in zip(
+        HashedFile(artifact=artifact, path=found.path, sha256=file.sha256)
+        for (artifact, found), file in zip(
             below.items(), hash_files([*below.values()], progress), strict=True
         )
     ]
@@ -64,16 +64,16 @@ def _artifact_of(request: Request, found: UnhashedFile, sha256: bytes) -> Subjec
     try:
         return match_files(request, [ArtifactFile(path=path, sha256=sha256)], renamed=True)[0]
     except QuorumsealError as error:
-        files = [each for each in request.artifacts if each.uri is None]
-        called = [each for each in files if each.digest.sha256.hex() == error.facts.get("approved")]
+        files = [subject for subject in request.artifacts if subject.uri is None]
+        called = [subject for subject in files if subject.digest.sha256.hex() == error.facts.get("approved")]
         if called or len(files) == 1:
             return (called or files)[0]
-    reason = f"{as_word(found.path)} is not part of {request.product} {request.version}"
+    reason = f"{shell_quote(found.path)} is not part of {request.product} {request.version}"
     raise UserFacingError("artifact.other", reason, "Name its files, or the directory that holds them.")
 
 
 def _find_below(directories: Iterable[str], name: str) -> str | None:
     """No artifact's name leads out of a directory.  Some Macs write ü as two characters."""
     spellings = (name, normalize("NFC", name), normalize("NFD", name))
-    paths = (os.path.join(directory, each) for directory in directories for each in spellings)
+    paths = (os.path.join(directory, spelling) for directory in directories for spelling in spellings)
     return next(filter(os.path.isfile, paths), None)

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.errors import UserFacingError
 from quorumseal.system.files import open_plain_file
-from quorumseal.terminal.untrusted_text import as_name, as_word
+from quorumseal.terminal.untrusted_text import as_name, shell_quote
 
 MAX_MANIFEST_BYTES: Final = 8 << 20
 """No registry accepts a longer manifest."""
@@ -29,7 +29,9 @@ def check_is_no_manifest(path: str, sha256: bytes, name: str) -> None:
         file.seek(0)
         data = file.read(MAX_MANIFEST_BYTES)
     if hashlib.sha256(data).digest() != sha256:
-        raise UserFacingError("artifact.other", f"{as_word(path)} changed while it was read", "Run it again.")
+        raise UserFacingError(
+            "artifact.other", f"{shell_quote(path)} changed while it was read", "Run it again."
+        )
     if is_manifest(data):
         reason = f"{as_name(name)} is the manifest of an image, whose layers nobody would have seen"
         raise UserFacingError("artifact.image_manifest", reason, "It cannot be released as a file.")

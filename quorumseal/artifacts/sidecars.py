@@ -9,7 +9,7 @@ from contextlib import suppress
 from quorumseal.cli.command_table import DIRECTORIES_BESIDE
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def write_beside(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:
@@ -22,7 +22,7 @@ def write_beside(parent: str, release: str, files: Collection[tuple[str, bytes]]
             try:
                 _replace_directory(directory, own)
             except OSError as error:
-                reason = f"{as_word(directory)} cannot be written: {error.strerror}"
+                reason = f"{shell_quote(directory)} cannot be written: {error.strerror}"
                 raise UserFacingError("usage.file", reason, "Make room there, or allow writing.") from None
         written += [directory] if own else []
     return written

@@ -177,28 +177,26 @@ def _modules(of: Callable[[AddOn], tuple[str, ...]]) -> tuple[str, ...]:
 
 
 COMMANDS: Final = _CORE_COMMANDS | {
-    words: Command(f"quorumseal_addons.{name}.{each.module}", each.help, each.claim)
+    words: Command(f"quorumseal_addons.{name}.{command.module}", command.help, command.claim)
     for name, add_on in ADD_ONS.items()
-    for words, each in add_on.commands.items()
+    for words, command in add_on.commands.items()
 }
-GROUPS: Final = _CORE_GROUPS | {word: says for each in ADD_ONS.values() for word, says in each.groups.items()}
+GROUPS: Final = _CORE_GROUPS | {word: says for on in ADD_ONS.values() for word, says in on.groups.items()}
 """The first words of commands that have two."""
-INSPECTORS: Final = _modules(lambda each: each.inspectors)
-INSPECTED_CHECKS: Final = frozenset(check for each in ADD_ONS.values() for check in each.checks)
-DIFF_READERS: Final = _modules(lambda each: each.diff_readers)
-AGENT_SERVICES: Final = _modules(lambda each: each.agent_services)
-COORDINATOR_SERVICES: Final = _modules(lambda each: each.coordinator_services)
-COORDINATOR_TABLES: Final = tuple(sorted(name for name, each in ADD_ONS.items() if each.coordinator_services))
+INSPECTORS: Final = _modules(lambda on: on.inspectors)
+INSPECTED_CHECKS: Final = frozenset(check for on in ADD_ONS.values() for check in on.checks)
+DIFF_READERS: Final = _modules(lambda on: on.diff_readers)
+AGENT_SERVICES: Final = _modules(lambda on: on.agent_services)
+COORDINATOR_SERVICES: Final = _modules(lambda on: on.coordinator_services)
+COORDINATOR_TABLES: Final = tuple(sorted(name for name, on in ADD_ONS.items() if on.coordinator_services))
 """In ``coordinator.toml``, an add-on's table has its name."""
-IMAGE_READERS: Final = _modules(lambda each: each.image_readers)
+IMAGE_READERS: Final = _modules(lambda on: on.image_readers)
 PARTS: Final = {
     part: f"quorumseal_addons.{name}.{module}"
-    for name, each in ADD_ONS.items()
-    for part, module in each.parts.items()
+    for name, on in ADD_ONS.items()
+    for part, module in on.parts.items()
 }
-DIRECTORIES_BESIDE: Final = tuple(
-    sorted(name for each in ADD_ONS.values() for name in each.directories_beside)
-)
+DIRECTORIES_BESIDE: Final = tuple(sorted(name for on in ADD_ONS.values() for name in on.directories_beside))
 
 
 def import_part(part: str) -> ModuleType:

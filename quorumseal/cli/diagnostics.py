@@ -26,7 +26,7 @@ def warning(says: str, next_step: str, command: str = "") -> DiagnosticResult:
 
 
 def wrong(says: str, next_step: str, command: str = "") -> DiagnosticResult:
-    return DiagnosticResult(mark=Severity.ALARM, says=says, next_step=next_step, command=command)
+    return DiagnosticResult(mark=Severity.CRITICAL, says=says, next_step=next_step, command=command)
 
 
 def refused(error: QuorumsealError) -> DiagnosticResult:

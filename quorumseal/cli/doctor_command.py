@@ -16,7 +16,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Try everything that an agent or a coordinator needs, and say what to do about
@@ -59,7 +59,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     examined = {program.name: _examine(program, directory) for program, directory in _find(arguments)}
-    healthy = all(each.mark is not Severity.ALARM for found in examined.values() for each in found)
+    healthy = all(result.mark is not Severity.CRITICAL for found in examined.values() for result in found)
     if arguments.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
     else:
@@ -75,10 +75,12 @@ def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
         return [(_COORDINATOR, Path(arguments.data_dir))]
     usual = [(program, program.usual_directory) for program in (_COORDINATOR, _AGENT)]
     if found := [
-        (each, directory) for each, directory in usual if os.path.exists(directory / each.settings_file)
+        (program, directory)
+        for program, directory in usual
+        if os.path.exists(directory / program.settings_file)
     ]:
         return found
-    places = " or in ".join(as_word(str(directory)) for _, directory in usual)
+    places = " or in ".join(shell_quote(str(directory)) for _, directory in usual)
     next_step = "Name an agent's home with --home, or a coordinator's directory with --data-dir."
     raise UserFacingError("usage.arguments", f"There is nothing to examine in {places}", next_step)
 
@@ -96,18 +98,24 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
 
 def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
     screen = Screen(sys.stdout)
-    faults = [each for each in found if each.mark is Severity.ALARM]
-    warnings = [each for each in found if each.mark is Severity.WARNING]
+    faults = [result for result in found if result.mark is Severity.CRITICAL]
+    warnings = [result for result in found if result.mark is Severity.WARNING]
     if faults:
-        screen.say(Severity.ALARM, f"The {name} has {count_text(len(faults), 'fault')}")
+        screen.say(Severity.CRITICAL, f"The {name} has {count_text(len(faults), 'fault')}")
     elif warnings:
         screen.say(Severity.WARNING, f"The {name} works, with {count_text(len(warnings), 'warning')}")
     else:
         screen.say(Severity.FACT, f"Nothing is wrong with the {name}")
     # The first fault comes last, so that the last line is what to do next.
-    for each in (*(each for each in found if each not in faults + warnings), *warnings, *reversed(faults)):
-        screen.say(each.mark, each.says, indent=GAP)
-        if each.command:
-            screen.command(f"{GAP}{GAP}{each.next_step.rstrip('.:')}:", each.command)
-        elif each.next_step:
-            screen.add(each.next_step, indent=GAP)
+    for diagnostic_result in (
+        *(result for result in found if result not in faults + warnings),
+        *warnings,
+        *reversed(faults),
+    ):
+        screen.say(diagnostic_result.mark, diagnostic_result.says, indent=GAP)
+        if diagnostic_result.command:
+            screen.command(
+                f"{GAP}{GAP}{diagnostic_result.next_step.rstrip('.:')}:", diagnostic_result.command
+            )
+        elif diagnostic_result.next_step:
+            screen.add(diagnostic_result.next_step, indent=GAP)

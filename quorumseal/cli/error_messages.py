@@ -12,7 +12,7 @@ from typing import Final
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
 from quorumseal.governance.errors import PolicyError
 from quorumseal.terminal.error_screen import fact_text, fill_row
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _SHOW: Final = ("See how it stands:", "show {release}")
 _LIST: Final = ("See what is open:", "list")
@@ -339,4 +339,4 @@ def home_option(typed: Sequence[str]) -> str:
     words = [
         part for word in typed for part in (word.split("=", 1) if word.startswith("--home=") else [word])
     ]
-    return next((f" --home {as_word(home)}" for name, home in pairwise(words) if name == "--home"), "")
+    return next((f" --home {shell_quote(home)}" for name, home in pairwise(words) if name == "--home"), "")

@@ -10,7 +10,7 @@ from typing import Final
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
 
@@ -29,7 +29,9 @@ def read_name(text: str) -> str:
     try:
         return check_name(text)
     except FormatError:
-        raise ArgumentTypeError(f"{as_word(text)} is no name: use a-z, 0-9 and . _ - between them") from None
+        raise ArgumentTypeError(
+            f"{shell_quote(text)} is no name: use a-z, 0-9 and . _ - between them"
+        ) from None
 
 
 def _read_time(text: str) -> datetime:

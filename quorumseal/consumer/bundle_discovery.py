@@ -29,22 +29,22 @@ _FIRST_PAYLOAD: Final = b'"payload":"'
 """A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
 
 
-def find_bundles(directory: str, question: VerificationInput) -> list[str]:
+def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     """Return the bundles to try, a release before a break-glass.  Nothing here is verified."""
     sizes = _list_bundles(directory)
     if len(sizes) == 1:
         return list(sizes)
     require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
     payloads = {path: _peek_at_request(path) for path in sorted(sizes, key=os.fsencode)}
-    first = question.files[0]
+    first = inputs.files[0]
 
     def requests_with(text: str) -> Iterator[tuple[str, Request]]:
-        return _read_requests(_mentioning(payloads, text, question), sizes, question)
+        return _read_requests(_mentioning(payloads, text, inputs), sizes, inputs)
 
     actions = {
         path: request.action
         for path, request in requests_with(first.sha256.hex())
-        if any(each.digest.sha256 == first.sha256 for each in request.artifacts)
+        if any(subject.digest.sha256 == first.sha256 for subject in request.artifacts)
     }
     if actions:
         return sorted(actions, key=lambda path: actions[path] is not Action.RELEASE)
@@ -52,7 +52,7 @@ def find_bundles(directory: str, question: VerificationInput) -> list[str]:
     # None of the rest can be accepted, so the first is enough to say why.
     name = first.path.rpartition("/")[2]
     for path, request in requests_with(name):
-        if any(each.name.rpartition("/")[2] == name for each in request.artifacts):
+        if any(subject.name.rpartition("/")[2] == name for subject in request.artifacts):
             return [path]
     return []
 
@@ -60,7 +60,7 @@ def find_bundles(directory: str, question: VerificationInput) -> list[str]:
 def find_copies(directory: str) -> list[str]:
     """Return what looks like a release key's statements about signed copies; two are enough to tell."""
     with suppress(OSError), os.scandir(directory or os.curdir) as entries:
-        names = (each.name for each in entries if each.name.endswith(COPIES_SUFFIX))
+        names = (entry.name for entry in entries if entry.name.endswith(COPIES_SUFFIX))
         return [os.path.join(directory, name) for name in islice(names, 2)]
     return []
 
@@ -83,10 +83,10 @@ def check_bundle_name(path: str, request: Request) -> None:
 def _list_bundles(directory: str) -> dict[str, int]:
     """Return their sizes by their paths; stop at one too many."""
     with reading(directory), os.scandir(directory or os.curdir) as entries:
-        bundles = (each for each in entries if each.name.endswith(SUFFIX) and os.path.isfile(each.path))
+        bundles = (entry for entry in entries if entry.name.endswith(SUFFIX) and os.path.isfile(entry.path))
         return {
-            os.path.join(directory, each.name): each.stat().st_size
-            for each in islice(bundles, MAX_BUNDLES + 1)
+            os.path.join(directory, entry.name): entry.stat().st_size
+            for entry in islice(bundles, MAX_BUNDLES + 1)
         }
 
 
@@ -99,16 +99,14 @@ def _peek_at_request(path: str) -> bytes:
         return b""
 
 
-def _mentioning(payloads: Mapping[str, bytes], text: str, question: VerificationInput) -> dict[str, bytes]:
+def _mentioning(payloads: Mapping[str, bytes], text: str, inputs: VerificationInput) -> dict[str, bytes]:
     """Drop most of those that cannot fit, without parsing them.  JSON escapes the quotes in a name."""
-    parts = [
-        os.fsencode(each.replace('"', r"\"")) for each in (text, question.product, question.version) if each
-    ]
+    parts = [os.fsencode(each.replace('"', r"\"")) for each in (text, inputs.product, inputs.version) if each]
     return {path: payload for path, payload in payloads.items() if all(part in payload for part in parts)}
 
 
 def _read_requests(
-    payloads: Mapping[str, bytes], sizes: Mapping[str, int], question: VerificationInput
+    payloads: Mapping[str, bytes], sizes: Mapping[str, int], inputs: VerificationInput
 ) -> Iterator[tuple[str, Request]]:
     """Yield those of the product and version that are asked for."""
     spent = 0
@@ -119,5 +117,5 @@ def _read_requests(
             request = read_payload(payload, Request)
         except QuorumsealError:
             continue
-        if question.product in (None, request.product) and question.version in (None, request.version):
+        if inputs.product in (None, request.product) and inputs.version in (None, request.version):
             yield path, request

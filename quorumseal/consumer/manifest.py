@@ -24,7 +24,7 @@ from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.screen import Progress
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 Result: TypeAlias = VerificationResult | UserFacingError
 
@@ -41,20 +41,20 @@ class ManifestEntry(Frozen):
 _Results: TypeAlias = Iterator[tuple[ManifestEntry, Result]]
 
 
-def read_manifest(path: str, trust: str | None, demands: VerifyOptions) -> list[ManifestEntry]:
+def read_manifest(path: str, trust: str | None, options: VerifyOptions) -> list[ManifestEntry]:
     """Paths are relative to the manifest.  What an entry leaves out comes from the command line."""
     try:
         fields = FieldReader(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
         listed = [
-            _read_entry(each, directory_of(path), trust, demands) for each in fields.objects("artifacts")
+            _read_entry(reader, directory_of(path), trust, options) for reader in fields.objects("artifacts")
         ]
         fields.require_all_read()
         if not listed:
             raise FormatError("it lists nothing")
     except FormatError as error:
-        reason = f"{as_word(path)} cannot be used as a manifest ({visible(str(error.facts['detail']))})"
+        reason = f"{shell_quote(path)} cannot be used as a manifest ({visible(str(error.facts['detail']))})"
         raise UserFacingError(
             "usage.manifest", reason, "The consumer's manual shows how to write one."
         ) from None
@@ -71,23 +71,23 @@ def verify_manifest(
     for each in listed:
         try:
             if each.is_image:
-                known = know(each.trust, each.demands.status, offline=each.demands.offline)
-                results[each] = judge_image(each.path, known, each.demands)
+                trust_context = know(each.trust, each.demands.status, offline=each.demands.offline)
+                results[each] = judge_image(each.path, trust_context, each.demands)
             else:
                 found[each] = find_file(each.path)
         except UserFacingError as error:
             results[each] = error
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
-    for group in _group(files, lambda each: each.trust):
+    for group in _group(files, lambda entry: entry.trust):
         try:
             results.update(_verify_under_one_trust(group, files))
         except UserFacingError as error:
             results.update(dict.fromkeys(group, error))
-    return [(each, results[each]) for each in listed]
+    return [(manifest_entry, results[manifest_entry]) for manifest_entry in listed]
 
 
 def _read_entry(
-    fields: FieldReader, directory: str, trust: str | None, demands: VerifyOptions
+    fields: FieldReader, directory: str, trust: str | None, options: VerifyOptions
 ) -> ManifestEntry:
     def path_in(name: str) -> str:
         text = fields.text(name)
@@ -107,10 +107,10 @@ def _read_entry(
     if trust is None:
         raise FormatError(f"{fields.path('public_key')} is missing, and so is --trust")
     own = replace(
-        demands,
-        bundle=path_in("signature") if "signature" in fields else demands.bundle,
-        product=agreed("product", demands.product),
-        version=agreed("version", demands.version),
+        options,
+        bundle=path_in("signature") if "signature" in fields else options.bundle,
+        product=agreed("product", options.product),
+        version=agreed("version", options.version),
     )
     return ManifestEntry(
         path=fields.text("image") if is_image else path_in("path"),
@@ -125,37 +125,39 @@ def _verify_under_one_trust(
 ) -> _Results:
     first = listed[0]
     gathered = gather_knowledge(first.trust, first.demands.status, offline=first.demands.offline)
-    for neighbors in _group(listed, lambda each: directory_of(each.path)):
-        known = add_status_beside(gathered, directory_of(neighbors[0].path))
-        for alike in _group(neighbors, lambda each: each.demands):
-            yield from _verify_together(alike, files, known)
+    for neighbors in _group(listed, lambda manifest_entry: directory_of(manifest_entry.path)):
+        trust_context = add_status_beside(gathered, directory_of(neighbors[0].path))
+        for alike in _group(neighbors, lambda entry: entry.demands):
+            yield from _verify_together(alike, files, trust_context)
 
 
 def _verify_together(
-    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], known: TrustContext
+    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], trust_context: TrustContext
 ) -> _Results:
     """Verify a bundle once for all its files.  If only some may be at fault, halve them to find which."""
-    demands, half = listed[0].demands, len(listed) // 2
+    options, half = listed[0].demands, len(listed) // 2
     result: Result
     try:
-        result = judge(tuple(files[each] for each in listed), directory_of(listed[0].path), known, demands)
+        result = judge(
+            tuple(files[entry] for entry in listed), directory_of(listed[0].path), trust_context, options
+        )
     except UserFacingError as error:
         result = error
     if (
         half
         and isinstance(result, UserFacingError)
-        and (demands.bundle is None or result.code.startswith("artifact."))
+        and (options.bundle is None or result.code.startswith("artifact."))
     ):
-        yield from _verify_together(listed[:half], files, known)
-        yield from _verify_together(listed[half:], files, known)
+        yield from _verify_together(listed[:half], files, trust_context)
+        yield from _verify_together(listed[half:], files, trust_context)
     else:
-        yield from ((each, result) for each in listed)
+        yield from ((entry, result) for entry in listed)
 
 
 def _group(
     listed: Iterable[ManifestEntry], key: Callable[[ManifestEntry], Hashable]
 ) -> Iterable[list[ManifestEntry]]:
     groups = defaultdict(list)
-    for each in listed:
-        groups[key(each)].append(each)
+    for entry in listed:
+        groups[key(entry)].append(entry)
     return groups.values()

@@ -18,7 +18,7 @@ from quorumseal.system.files import replace_file
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 MAX_SHOWN: Final = 20
 # Neither a break-glass nor a missing file may hide a forgery.
@@ -33,14 +33,14 @@ _GRAVEST_FIRST: Final = (
 _Results: TypeAlias = Sequence[tuple[ManifestEntry, Result]]
 
 
-def run_manifest(arguments: Namespace, demands: VerifyOptions) -> int:
+def run_manifest(arguments: Namespace, options: VerifyOptions) -> int:
     if arguments.paths or arguments.explain:
         reason = "--manifest takes neither paths nor --explain"
         raise UserFacingError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
-    listed = read_manifest(arguments.manifest, arguments.trust, demands)
+    listed = read_manifest(arguments.manifest, arguments.trust, options)
     results = verify_manifest(listed, progress_meter("Hashing"))
-    refused = [(each, result) for each, result in results if isinstance(result, UserFacingError)]
-    verified = [(each, result) for each, result in results if isinstance(result, VerificationResult)]
+    refused = [(entry, result) for entry, result in results if isinstance(result, UserFacingError)]
+    verified = [(entry, result) for entry, result in results if isinstance(result, VerificationResult)]
     warnings = [
         *dict.fromkeys(text for _, each in results for text in each.warnings),
         *at_warnings(arguments.at),
@@ -51,12 +51,12 @@ def run_manifest(arguments: Namespace, demands: VerifyOptions) -> int:
     if arguments.junit is not None:
         replace_file(arguments.junit, _junit_xml(results).encode())
     if arguments.json:
-        rows = [{"path": each.path, **_result_json(result)} for each, result in results]
+        rows = [{"path": entry.path, **_result_json(result)} for entry, result in results]
         print_json({"verified": not refused, "code": code, "artifacts": rows, "warnings": warnings})
     elif refused:
         _draw_refused(refused, len(results), warnings)
     else:
-        _draw_verified(verified, warnings, at=demands.at)
+        _draw_verified(verified, warnings, at=options.at)
     return ExitCode.DONE if code is None else exit_code_of(code)
 
 
@@ -64,10 +64,10 @@ def _draw_refused(
     refused: Sequence[tuple[ManifestEntry, UserFacingError]], total: int, warnings: Sequence[str]
 ) -> None:
     screen = Screen(sys.stderr)
-    screen.say(Severity.ALARM, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
+    screen.say(Severity.CRITICAL, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
     screen.facts(
-        (as_word(each.path), f"{error.reason}. {error.next_step} [{error.code}]")
-        for each, error in refused[:MAX_SHOWN]
+        (shell_quote(entry.path), f"{error.reason}. {error.next_step} [{error.code}]")
+        for entry, error in refused[:MAX_SHOWN]
     )
     _draw_rest(screen, len(refused), warnings)
 
@@ -82,10 +82,10 @@ def _draw_verified(
         )
     else:
         screen.say(Severity.PROVED, f"Verified: {len(verified):,} of {len(verified):,}")
-    screen.facts((as_word(each.path), _release_text(result)) for each, result in verified[:MAX_SHOWN])
+    screen.facts((shell_quote(entry.path), _release_text(result)) for entry, result in verified[:MAX_SHOWN])
     _draw_rest(screen, len(verified), warnings)
-    for mark, text in dict.fromkeys(revocations_line(result.known, at=at) for _, result in verified):
-        screen.say(mark, text)
+    for severity, text in dict.fromkeys(revocations_line(result.known, at=at) for _, result in verified):
+        screen.say(severity, text)
 
 
 def _draw_rest(screen: Screen, count: int, warnings: Sequence[str]) -> None:
@@ -112,8 +112,8 @@ def _junit_xml(results: _Results) -> str:
     """Names are spelt as on a screen: XML cannot carry control characters, even escaped."""
     failures = sum(isinstance(result, UserFacingError) for _, result in results)
     lines = [f'<testsuite name="quorumseal verify" tests="{len(results)}" failures="{failures}">']
-    for each, result in results:
-        case = f'<testcase classname="quorumseal" name="{escape(as_word(each.path))}"'
+    for entry, result in results:
+        case = f'<testcase classname="quorumseal" name="{escape(shell_quote(entry.path))}"'
         if isinstance(result, VerificationResult):
             lines.append(f"{case}/>")
         else:

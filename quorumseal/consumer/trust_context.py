@@ -12,7 +12,7 @@ from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.trust import TrustFile, read_trust
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 FETCH_SECONDS: Final = 15
 FETCHED: Final = "status_url"
@@ -72,21 +72,24 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
     )
 
 
-def add_status_beside(known: TrustContext, directory: str) -> TrustContext:
+def add_status_beside(trust_context: TrustContext, directory: str) -> TrustContext:
     """Pass over a false one: whoever put it there could as well have left it out."""
     path = os.path.join(directory, "status.json")
-    if known.fetch_failed and os.path.lexists(path):
-        warning = f"{as_word(path)} was not read, because of status_url: name it with --status."
-        return replace(known, warnings=(*known.warnings, warning))
-    if not known.looks_beside or not os.path.lexists(path):
-        return known
+    if trust_context.fetch_failed and os.path.lexists(path):
+        warning = f"{shell_quote(path)} was not read, because of status_url: name it with --status."
+        return replace(trust_context, warnings=(*trust_context.warnings, warning))
+    if not trust_context.looks_beside or not os.path.lexists(path):
+        return trust_context
     try:
-        beside = read_status_file(path, known.trust)
+        beside = read_status_file(path, trust_context.trust)
     except UserFacingError as error:
         warning = f"A status file was passed over: {error.reason}."
-        return replace(known, warnings=(*known.warnings, warning))
-    with explaining(organisation=known.trust.organisation, document=path):
-        return replace(known, status=merge_statuses([beside, known.status] if known.status else [beside]))
+        return replace(trust_context, warnings=(*trust_context.warnings, warning))
+    with explaining(organisation=trust_context.trust.organisation, document=path):
+        return replace(
+            trust_context,
+            status=merge_statuses([beside, trust_context.status] if trust_context.status else [beside]),
+        )
 
 
 def kept_status_path(trust_path: str) -> str:

@@ -57,7 +57,7 @@ def run(arguments: Namespace) -> int:
         if arguments.manifest is None:
             raise UserFacingError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
         remove_file(arguments.junit)  # no green report may outlive a run that fails
-    demands = VerifyOptions(
+    options = VerifyOptions(
         bundle=arguments.bundle,
         status=arguments.status,
         product=arguments.product,
@@ -79,16 +79,16 @@ def run(arguments: Namespace) -> int:
     if arguments.manifest is not None:
         from quorumseal.consumer.manifest_command import run_manifest
 
-        return run_manifest(arguments, demands)
+        return run_manifest(arguments, options)
     if arguments.trust is None:
         next_step = "Get the organization's trust.json once, from a source that you trust, and add --trust."
         raise UserFacingError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
         if arguments.image is not None:
-            verified = verify_image(arguments.image, arguments.trust, demands)
+            verified = verify_image(arguments.image, arguments.trust, options)
         else:
-            verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
+            verified = verify_paths(arguments.paths, arguments.trust, options, progress_meter("Hashing"))
     except UserFacingError as error:
         error.warnings += at_warnings(arguments.at)
         raise
@@ -102,5 +102,5 @@ def run(arguments: Namespace) -> int:
         draw_grounds(screen, verified)
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
-    screen.say(*revocations_line(verified.known, at=demands.at))
+    screen.say(*revocations_line(verified.known, at=options.at))
     return ExitCode.DONE

@@ -9,8 +9,8 @@ from quorumseal.frozen import replace
 from quorumseal.governance.defaults import suggest_plan
 from quorumseal.governance.drafts import DraftBase, Keyring, draft, usual_expiry
 from quorumseal.governance.policy_config import PolicyConfig
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, Root
@@ -32,15 +32,15 @@ def suggest_policy_file(
     """Return a ``policy.toml`` with the defaults for these people."""
     for name in (organisation, *products, *roles_of, *(role for each in roles_of.values() for role in each)):
         check_name(name)
-    return write_plan(suggest_plan(organisation, products, roles_of, demo=demo))
+    return write_policy_config(suggest_plan(organisation, products, roles_of, demo=demo))
 
 
 def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
     """Return the organization and whom to invite; refuse a file with which nobody could work."""
-    plan = _read_first_plan(policy_file)
-    for name in plan.roles_of:
-        check_log_origin(f"{plan.organisation}/{name}")  # that of a witness
-    return plan.organisation, tuple(name for name in plan.roles_of if name not in plan.without_keys)
+    config = _read_first_plan(policy_file)
+    for name in config.roles_of:
+        check_log_origin(f"{config.organisation}/{name}")  # that of a witness
+    return config.organisation, tuple(name for name in config.roles_of if name not in config.without_keys)
 
 
 def draft_founding(
@@ -48,8 +48,14 @@ def draft_founding(
 ) -> Proposal:
     """Draft the first root and policy.  Of two enrollments under one name, the later one counts."""
     keyring = Keyring(
-        signing={each.name: (each.key,) for each in enrollments if each.key is not None},
-        agents={each.name: each.agent_key for each in enrollments if each.key and each.agent_key},
+        signing={
+            enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key is not None
+        },
+        agents={
+            enrollment.name: enrollment.agent_key
+            for enrollment in enrollments
+            if enrollment.key and enrollment.agent_key
+        },
         origin=origin,
         log_key=log_key,
     )
@@ -64,7 +70,7 @@ def draft_log_change(
     drafted = replace(
         policy,
         history=policy.lineage,
-        seen=state.ledger.head,
+        seen=state.witness_state.head,
         expires=policy.expires if at + MIN_LIFE_LEFT < policy.expires else usual_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
         notes=replace(require_readable(state.settings), at_once=None, unblocks=None).to_json(),
@@ -73,20 +79,20 @@ def draft_log_change(
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)
 
 
-def rehearse_founding(plan: PolicyConfig, *, at: datetime) -> tuple[Root, Policy]:
+def rehearse_founding(config: PolicyConfig, *, at: datetime) -> tuple[Root, Policy]:
     """Return what a plan would found, with stand-ins for the keys."""
-    check_plan(plan, is_founding=True)
+    check_plan(config, is_founding=True)
     keyring = Keyring(
-        signing={name: (Key(scheme="none", public=name),) for name in plan.roles_of},
-        agents={name: Key(scheme="none", public=f"agent of {name}") for name in plan.roles_of},
-        origin=plan.organisation,
+        signing={name: (Key(scheme="none", public=name),) for name in config.roles_of},
+        agents={name: Key(scheme="none", public=f"agent of {name}") for name in config.roles_of},
+        origin=config.organisation,
         log_key=Key(scheme="none", public=""),
     )
-    proposal = draft(plan, keyring, DraftBase(), at=at)
+    proposal = draft(config, keyring, DraftBase(), at=at)
     return read_root(proposal.root_payload or b""), proposal.policy
 
 
 def _read_first_plan(policy_file: str) -> PolicyConfig:
-    plan = read_plan(policy_file)
-    check_plan(plan, is_founding=True)
-    return plan
+    config = read_policy_config(policy_file)
+    check_plan(config, is_founding=True)
+    return config

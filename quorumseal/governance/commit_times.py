@@ -50,9 +50,12 @@ class CommitTimes:
         while commits and commits[-1].position >= stored:
             commit = commits[-1]
             while notes and notes[-1].position > commit.position:
-                sighting, size = self._open(notes.pop())
-                if sighting.at + _COSIGNATURE_PRECISION <= instant and sighting.key.id not in distrusted:
-                    seen_by[sighting.witness] = max(size, seen_by.get(sighting.witness, 0))
+                cosignature, size = self._open(notes.pop())
+                if (
+                    cosignature.at + _COSIGNATURE_PRECISION <= instant
+                    and cosignature.key.id not in distrusted
+                ):
+                    seen_by[cosignature.witness] = max(size, seen_by.get(cosignature.witness, 0))
             witnesses = sum(size > commit.position for size in seen_by.values())
             if witnesses >= self._logs[commit.entry.policy].threshold:
                 break
@@ -63,7 +66,7 @@ class CommitTimes:
         """Return a verified cosignature, and how many entries of all logs it covers."""
         if note.position not in self._opened:
             log = self._logs[note.entry.policy]
-            sighting = open_sighting(note.entry, log)
+            cosignature = open_sighting(note.entry, log)
             first = find_first_position(self._history, log.origin) or 0
-            self._opened[note.position] = sighting, first + sighting.checkpoint.size
+            self._opened[note.position] = cosignature, first + cosignature.checkpoint.size
         return self._opened[note.position]

@@ -66,7 +66,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         plain,
         action=Action.RELEASE,
         requester_counts=bool(indispensable(plain, signers)),  # or they could never ask
-        veto=frozenset(need.role for need in quorum),
+        veto=frozenset(requirement.role for requirement in quorum),
     )
     is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM
     temporary = replace(plain, quorum=_ANY_TWO, lasts=TEMPORARY_TIME)
@@ -89,5 +89,5 @@ def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequireme
         RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)
     ]
     seated = set(fill_seats(each_role, people).values())
-    quorum = tuple(need for need in each_role if need.role in seated)
+    quorum = tuple(requirement for requirement in each_role if requirement.role in seated)
     return quorum if len(quorum) > 1 else _ANY_TWO

@@ -9,7 +9,7 @@ from quorumseal.kernel.signers import Signer
 
 
 def can_be_filled(rule: Rule, signers: Iterable[Signer]) -> bool:
-    roles_of = {each.name: each.roles for each in signers if has_seat(each, rule)}
+    roles_of = {signer.name: signer.roles for signer in signers if has_seat(signer, rule)}
     return len(fill_seats(rule.quorum, roles_of)) == count_seats(rule.quorum)
 
 
@@ -17,14 +17,18 @@ def has_seat(signer: Signer, rule: Rule) -> bool:
     """C4, for machines."""
     if signer.machine and (rule.action.is_temporary or signer.roles & rule.requesters):
         return False
-    return any(need.role in signer.roles for need in rule.quorum)
+    return any(requirement.role in signer.roles for requirement in rule.quorum)
 
 
 def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the people who may ask; where a machine may, it can name anybody."""
     listed = list(signers)
-    by_machine = any(each.machine and each.roles & rule.requesters for each in listed)
-    return [each.name for each in listed if not each.machine and (by_machine or each.roles & rule.requesters)]
+    by_machine = any(signer.machine and signer.roles & rule.requesters for signer in listed)
+    return [
+        signer.name
+        for signer in listed
+        if not signer.machine and (by_machine or signer.roles & rule.requesters)
+    ]
 
 
 def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
@@ -36,7 +40,7 @@ def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
 
 def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return those without whom the seats cannot be filled.  They sit in every seating, so one is enough."""
-    roles_of = {each.name: each.roles for each in signers if has_seat(each, rule)}
+    roles_of = {signer.name: signer.roles for signer in signers if has_seat(signer, rule)}
     seated = fill_seats(rule.quorum, roles_of)
     if len(seated) < count_seats(rule.quorum):
         return sorted(seated)
@@ -44,7 +48,11 @@ def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     spare = set[str]()
     for _ in rule.quorum:
         able = [roles for name, roles in roles_of.items() if name not in seated or seated[name] in spare]
-        spare = {need.role for need in rule.quorum if any(need.role in roles for roles in able)}
+        spare = {
+            requirement.role
+            for requirement in rule.quorum
+            if any(requirement.role in roles for roles in able)
+        }
     return sorted(name for name, role in seated.items() if role not in spare)
 
 

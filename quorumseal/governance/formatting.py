@@ -52,15 +52,15 @@ def former_key_text(key_id: str, owners: Owners) -> str:
     return f"{fingerprint(key)} of {name}"
 
 
-def code_of(digest: str) -> str:
+def format_verification_code(digest: str) -> str:
     """Return what people read to each other.  It is whole: a coordinator could make two halves collide."""
     digits = digest.partition(":")[2]
     return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
 
 
-def code_of_log(state: LogState) -> str:
+def format_log_verification_code(state: LogState) -> str:
     """Return the number of entries, and their tree.  That vouches for policy, root and history at once."""
-    return f"{state.size}: {code_of(f'sha256:{state.checkpoint.root.hex()}')}"
+    return f"{state.size}: {format_verification_code(f'sha256:{state.checkpoint.root.hex()}')}"
 
 
 def expiry_text(expires: datetime) -> str:
@@ -71,10 +71,12 @@ def quorum_text(quorum: Sequence[RoleRequirement]) -> str:
     return all_of(map(_need_text, quorum))
 
 
-def _need_text(need: RoleRequirement) -> str:
-    people = count_text(need.threshold, "person", "people")
-    who = f"any {people}" if need.role == EVERYONE else f"{need.threshold} of {need.role}"
-    return f"{who} (checking {all_of(need.checks)})" if need.checks else who
+def _need_text(requirement: RoleRequirement) -> str:
+    people = count_text(requirement.threshold, "person", "people")
+    who = (
+        f"any {people}" if requirement.role == EVERYONE else f"{requirement.threshold} of {requirement.role}"
+    )
+    return f"{who} (checking {all_of(requirement.checks)})" if requirement.checks else who
 
 
 def roles_text(roles: Set[str]) -> str:
@@ -97,8 +99,11 @@ def rule_text(rule: Rule) -> str:
 def root_text(root: Root) -> str:
     """Return ``any 2 of alice, bob and carol``."""
     return all_of(
-        some_of(need.threshold, [each.name for each in root.signers if need.role in each.roles])
-        for need in root.quorum
+        some_of(
+            requirement.threshold,
+            [signer.name for signer in root.signers if requirement.role in signer.roles],
+        )
+        for requirement in root.quorum
     )
 
 

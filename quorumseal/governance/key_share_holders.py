@@ -25,13 +25,13 @@ def confirmation_text(
     organisation: str, key: str, needed: int, agents: Iterable[AgentKey], dealings: str
 ) -> bytes:
     """Return what the agent of each holder signs once it has found its share of a new key right."""
-    said = canonical_json([organisation, key, needed, [each.to_json() for each in agents], dealings])
+    said = canonical_json([organisation, key, needed, [agent.to_json() for agent in agents], dealings])
     return b"quorumseal shared key\n" + said
 
 
 def agents_of(names: Iterable[str], policy: Policy) -> tuple[AgentKey, ...]:
     """Return the agents of those signers who have one, by name."""
-    agents = {each.name: each for each in agent_keys_of(policy)}
+    agents = {key.name: key for key in agent_keys_of(policy)}
     return tuple(agents[name] for name in sorted(agents.keys() & names))
 
 
@@ -68,11 +68,13 @@ def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
     """The key stands for a whole quorum.  So no role of several is enough, nor are those who use a page."""
     if machines := names & require_settings(policy).job_machines:
         raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
-    holders = [each for each in policy.signers if each.name in names]
+    holders = [signer for signer in policy.signers if signer.name in names]
     releases = rules_for(Action.RELEASE, policy.rules)
-    roles = {need.role for rule in releases if len(rule.quorum) > 1 for need in rule.quorum}
-    groups = {f"in {role}": [role in each.roles for each in holders] for role in sorted(roles - {EVERYONE})}
-    groups["with passkeys"] = [any(key.is_passkey for key in each.keys) for each in holders]
+    roles = {requirement.role for rule in releases if len(rule.quorum) > 1 for requirement in rule.quorum}
+    groups = {
+        f"in {role}": [role in signer.roles for signer in holders] for role in sorted(roles - {EVERYONE})
+    }
+    groups["with passkeys"] = [any(key.is_passkey for key in signer.keys) for signer in holders]
     for group, members in groups.items():
         if (count := sum(members)) >= needed:
             reason = f"The {count} holders {group} could sign with the release key without anybody else"
@@ -107,7 +109,7 @@ def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
 def find_new_agents(present: Policy, policy: Policy) -> frozenset[str]:
     """Return the holders whose agents were not those of holders before."""
     was, now = (_holding_agents(each) for each in (present, policy))
-    return frozenset(each.name for each in now - was)
+    return frozenset(key.name for key in now - was)
 
 
 def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ...], int]:
@@ -122,9 +124,9 @@ def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ..
         for policy in readable
         if (held := require_settings(policy).holders) and held.key == key
     ]
-    agents = [_holding_agents(each) for _, each in uses]
+    agents = [_holding_agents(policy) for _, policy in uses]
     departed = frozenset[AgentKey]().union(*agents) - agents[-1]
-    return tuple(sorted(each.name for each in departed)), min(held.needed for held, _ in uses)
+    return tuple(sorted(agent_key.name for agent_key in departed)), min(held.needed for held, _ in uses)
 
 
 def _holding_agents(policy: Policy) -> frozenset[AgentKey]:

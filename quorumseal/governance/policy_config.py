@@ -48,14 +48,14 @@ class PolicyConfig(Frozen):
 def plan_of(root: Root, policy: Policy) -> PolicyConfig:
     """Return as much of a root and a policy as ``policy.toml`` can say."""
     settings = require_settings(policy)
-    witnesses = frozenset(witness_owner(each.name) for each in policy.log.witnesses)
+    witnesses = frozenset(witness_owner(witness.name) for witness in policy.log.witnesses)
     with_agents = policy.persons & {agent.name for agent in settings.agents}
     return PolicyConfig(
         organisation=root.organisation,
-        people={each.name: each.roles - {EVERYONE} for each in policy.signers if not each.machine},
-        machines={each.name: each.roles - {EVERYONE} for each in policy.signers if each.machine},
-        without_keys=frozenset(each.name for each in policy.signers if not each.keys),
-        root=frozenset(each.name for each in root.signers),
+        people={signer.name: signer.roles - {EVERYONE} for signer in policy.signers if not signer.machine},
+        machines={signer.name: signer.roles - {EVERYONE} for signer in policy.signers if signer.machine},
+        without_keys=frozenset(signer.name for signer in policy.signers if not signer.keys),
+        root=frozenset(signer.name for signer in root.signers),
         root_threshold=count_seats(root.quorum),
         witnesses=None if witnesses == with_agents else witnesses,
         witness_threshold=policy.log.threshold,

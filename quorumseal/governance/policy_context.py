@@ -51,13 +51,13 @@ def owners_in(history: LogHistory) -> Owners:
     owners: dict[str, tuple[str, Key]] = {}
     for logged in all_policies(history):
         policy = logged.policy
-        owners |= {key.id: (each.name, key) for each in policy.signers for key in each.keys}
-        owners |= {each.key.id: (each.name, each.key) for each in agent_keys_of(policy)}
-        owners |= {each.key.id: (RELEASE_KEY, each.key) for each in policy.release_keys}
+        owners |= {key.id: (signer.name, key) for signer in policy.signers for key in signer.keys}
+        owners |= {key.key.id: (key.name, key.key) for key in agent_keys_of(policy)}
+        owners |= {key.key.id: (RELEASE_KEY, key.key) for key in policy.release_keys}
     return owners
 
 
-def recall(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
+def load_policy_context(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
     # A word that nobody seconded must not date a later theft years back.
     blocks = [(logged.entry.at, block) for logged, block in all_blocks(history)]
     blocked_at = {}

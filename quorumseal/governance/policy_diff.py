@@ -99,7 +99,7 @@ def _changed(about: str, was: str, now: str, *, weakens: bool = False) -> Iterat
 
 
 def _signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = ({each.name: each for each in policy.signers} for policy in (old, new))
+    before, after = ({signer.name: signer for signer in policy.signers} for policy in (old, new))
     vetoing = {role for rule in new.rules for role in rule.veto}
     for name in sorted(before.keys() | after.keys()):
         if name not in after:
@@ -123,7 +123,7 @@ def _standing(signer: Signer) -> str:
 
 def _keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
     before, after = _held(old), _held(new)
-    was, now = ({each.id: each.good_until for each in policy.revoked_keys} for policy in (old, new))
+    was, now = ({key.id: key.good_until for key in policy.revoked_keys} for policy in (old, new))
     for name, kind, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
         if (name, kind, key) in after:
             yield PolicyChange(name, f"new {kind} {key_text(key)}", weakens=True)
@@ -141,13 +141,13 @@ def _keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
 
 
 def _held(policy: Policy) -> set[tuple[str, str, Key]]:
-    agents = {(each.name, "agent", each.key) for each in agent_keys_of(policy)}
-    witnesses = {(witness_owner(each.name), "agent", each.key) for each in policy.log.witnesses}
+    agents = {(key.name, "agent", key.key) for key in agent_keys_of(policy)}
+    witnesses = {(witness_owner(witness.name), "agent", witness.key) for witness in policy.log.witnesses}
     return _signing(policy) | agents | {(name, "witness key", key) for name, _, key in witnesses - agents}
 
 
-def _signing(roster: SignerList) -> set[tuple[str, str, Key]]:
-    return {(each.name, "key", key) for each in roster.signers for key in each.keys}
+def _signing(signer_list: SignerList) -> set[tuple[str, str, Key]]:
+    return {(signer.name, "key", key) for signer in signer_list.signers for key in signer.keys}
 
 
 def _sorted(held: Set[tuple[str, str, Key]]) -> list[tuple[str, str, Key]]:
@@ -166,16 +166,16 @@ def _root(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[
     for name, _, key in _sorted(_signing(new_root) - _signing(old_root) - _signing(new)):
         yield PolicyChange("root", f"new key of {name}, for the root alone: {key_text(key)}", weakens=True)
     for name, _, key in _sorted(_signing(old_root) - _signing(new_root) - (_signing(old) - _signing(new))):
-        if any(each.name == name for each in new_root.signers):
+        if any(signer.name == name for signer in new_root.signers):
             yield PolicyChange("root", f"no longer has a key of {name}: {key_text(key)}")
 
 
 def _memberships(root: Root) -> set[tuple[str, str]]:
-    return {(each.name, role) for each in root.signers for role in each.roles}
+    return {(signer.name, role) for signer in root.signers for role in signer.roles}
 
 
 def _asks_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
-    now = {need.role: need for need in new}
+    now = {requirement.role: requirement for requirement in new}
     return any(
         was.role not in now
         or now[was.role].threshold < was.threshold
@@ -219,16 +219,17 @@ def _log(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     was, now = old.log, new.log
     yield from _changed("log", now=now.origin, was=was.origin, weakens=True)
     yield from _changed("log's key", key_text(was.key), key_text(now.key))
-    before, after = ([each.name for each in log.witnesses] for log in (was, now))
+    before, after = ([witness.name for witness in log.witnesses] for log in (was, now))
     before_text, now_text = (
-        some_of(log.threshold, [witness_owner(each.name) for each in log.witnesses]) for log in (was, now)
+        some_of(log.threshold, [witness_owner(witness.name) for witness in log.witnesses])
+        for log in (was, now)
     )
     weakens = now.threshold < was.threshold or not set(after) <= set(before)
     yield from _changed("witnesses", before_text, now_text, weakens=weakens)
 
 
 def _release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = ({each.key: each.products for each in policy.release_keys} for policy in (old, new))
+    before, after = ({key.key: key.products for key in policy.release_keys} for policy in (old, new))
     for key in sorted(before.keys() | after.keys(), key=key_text):
         was, now = before.get(key), after.get(key)
         if now is None:
@@ -273,8 +274,8 @@ def _rule_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyC
 
 def _jobs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     def said(settings: PolicySettings) -> list[tuple[str, str]]:
-        jobs = [("job", job_text(each)) for each in settings.jobs or ()]
-        return jobs + [("account", account_text(each)) for each in settings.accounts or ()]
+        jobs = [("job", job_text(job)) for job in settings.jobs or ()]
+        return jobs + [("account", account_text(account)) for account in settings.accounts or ()]
 
     was, now = require_settings(old), require_settings(new)
     before, after = said(was), said(now)
@@ -282,7 +283,7 @@ def _jobs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
         PolicyChange(about, f"no longer: {text}") for about, text in before if (about, text) not in after
     )
     yield from (PolicyChange(*each, weakens=True) for each in after if each not in before)
-    for name in sorted((was.job_machines - now.job_machines) & {each.name for each in new.signers}):
+    for name in sorted((was.job_machines - now.job_machines) & {signer.name for signer in new.signers}):
         yield PolicyChange(name, "needs no token any more, though the coordinator has its key", weakens=True)
 
 
@@ -290,9 +291,11 @@ def _unreadable(old_root: Root, new_root: Root) -> Iterator[PolicyChange]:
     """No agent of ours signs these, but a root may have used another program."""
 
     def rest(root: Root) -> object:
-        members = [(each.name, each.machine, each.roles) for each in root.signers]
-        odd = [each for each in members if each[1:] != (False, frozenset({ROOT_ROLE}))]
-        checks = [need for need in root.quorum if need.checks or need.role != ROOT_ROLE]
+        members = [(signer.name, signer.machine, signer.roles) for signer in root.signers]
+        odd = [member for member in members if member[1:] != (False, frozenset({ROOT_ROLE}))]
+        checks = [
+            requirement for requirement in root.quorum if requirement.checks or requirement.role != ROOT_ROLE
+        ]
         return root.notes, odd, checks
 
     if rest(old_root) != rest(new_root):

@@ -21,7 +21,7 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
-from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_span
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.terminal.untrusted_text import visible
@@ -31,18 +31,18 @@ _TOP: Final = "document"
 _Read = TypeVar("_Read")
 
 
-def read_plan(policy_file: str) -> PolicyConfig:
+def read_policy_config(policy_file: str) -> PolicyConfig:
     """Return what the file says.  Whether a team could work by it is another question."""
     try:
         fields = FieldReader(_with_dates_as_text(tomllib.loads(policy_file)), _TOP)
     except (ValueError, RecursionError) as error:
         raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
     try:
-        plan = _read_whole(fields)
+        config = _read_whole(fields)
         fields.require_all_read()
     except FormatError as error:
         raise mistake(f"The policy has a mistake: {_as_people_count(str(error.facts['detail']))}") from None
-    return plan
+    return config
 
 
 def _read_whole(fields: FieldReader) -> PolicyConfig:
@@ -147,7 +147,9 @@ def _read_settings(whole: FieldReader) -> PolicySettings:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
     sources = _table(whole, "sources")
     if products := sorted(_keys(sources)):
-        signed["sources"] = [{"product": each, "repository": sources.text(each)} for each in products]
+        signed["sources"] = [
+            {"product": product, "repository": sources.text(product)} for product in products
+        ]
     if jobs := _read_jobs(_table(whole, "jobs")):
         signed["jobs"] = jobs
     if accounts := _read_accounts(_table(whole, "accounts")):
@@ -198,7 +200,7 @@ def _read_expiry(text: str) -> datetime:
     if not re.fullmatch(r"2\d{3}-\d\d-\d\dT.*[+-]\d\d:\d\d", text):
         raise FormatError("write a date like 2027-12-31, without quotes")
     try:
-        return cut_to_milliseconds(datetime.fromisoformat(text))
+        return truncate_to_milliseconds(datetime.fromisoformat(text))
     except ValueError:
         raise FormatError("there is no such date") from None
 
@@ -219,7 +221,7 @@ def _names(fields: FieldReader, name: str, usual: Iterable[str] = ()) -> frozens
     if name not in fields:
         return frozenset(usual)
     return frozenset(
-        _parse(FieldReader({name: each}, fields.where), name, check_name) for each in fields.texts(name)
+        _parse(FieldReader({name: text}, fields.where), name, check_name) for text in fields.texts(name)
     )
 
 

@@ -86,29 +86,31 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 {calendar}"""
 
 
-def write_plan(plan: PolicyConfig) -> str:
-    settings = plan.settings
+def write_policy_config(config: PolicyConfig) -> str:
+    settings = config.settings
     return _FILE.format(
-        organisation=_toml(plan.organisation),
-        expires=_expires(plan.expires),
-        without_keys=_toml(plan.without_keys),
+        organisation=_toml(config.organisation),
+        expires=_expires(config.expires),
+        without_keys=_toml(config.without_keys),
         demo="# One person has all the keys, so verify refuses its releases.\ndemo = true\n"
         if settings.drill
         else "",
-        people=_lines(sorted(plan.people.items())),
-        machines=_lines(sorted(plan.machines.items())),
-        root=_toml(plan.root),
-        root_threshold=plan.root_threshold,
-        witnesses='# members = ["alice"]' if plan.witnesses is None else f"members = {_toml(plan.witnesses)}",
-        witness_threshold=plan.witness_threshold,
-        rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in plan.rules),
-        release_keys="".join(map(write_release_key, plan.release_keys)),
+        people=_lines(sorted(config.people.items())),
+        machines=_lines(sorted(config.machines.items())),
+        root=_toml(config.root),
+        root_threshold=config.root_threshold,
+        witnesses='# members = ["alice"]'
+        if config.witnesses is None
+        else f"members = {_toml(config.witnesses)}",
+        witness_threshold=config.witness_threshold,
+        rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in config.rules),
+        release_keys="".join(map(write_release_key, config.release_keys)),
         settings=settings,
         deadline=_toml(write_span(settings.deadline)),
         turns=_toml(settings.turns),
         veto_window=_toml(write_span(settings.veto_window)),
         report_within=_toml(write_span(settings.report_within)),
-        sources=_lines((each.product, each.repository) for each in settings.sources or ()),
+        sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         calendar=_lines(settings.calendar.to_json().items()),
     )
@@ -126,8 +128,8 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
         signed = job.to_json()
         del signed["product"]
         yield _lines(("provider" if name == "forge" else name, value) for name, value in signed.items())
-    for host, accounts in groupby(settings.accounts or (), key=lambda each: each.host):
-        yield f"[accounts.{_toml(host)}]\n{_lines((each.name, each.number) for each in accounts)}"
+    for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
+        yield f"[accounts.{_toml(host)}]\n{_lines((account.name, account.number) for account in accounts)}"
 
 
 def _expires(at: datetime | None) -> str:
@@ -139,11 +141,11 @@ def _expires(at: datetime | None) -> str:
 def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
     yield "action", str(rule.action)
     yield "products", rule.products
-    yield "quorum", {need.role: need.threshold for need in rule.quorum}
+    yield "quorum", {requirement.role: requirement.threshold for requirement in rule.quorum}
     yield "requesters", rule.requesters
     yield "requester_counts", rule.requester_counts
     yield "veto", rule.veto
-    if checks := {need.role: need.checks for need in rule.quorum if need.checks}:
+    if checks := {requirement.role: requirement.checks for requirement in rule.quorum if requirement.checks}:
         yield "checks", checks
     if rule.waivable:
         yield "waivable", rule.waivable

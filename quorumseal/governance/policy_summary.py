@@ -45,17 +45,17 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
     """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
     settings = settings_of(policy)
     holders = None if isinstance(settings, Unreadable) else settings.holders
-    witnesses = [witness_owner(each.name) for each in policy.log.witnesses]
+    witnesses = [witness_owner(witness.name) for witness in policy.log.witnesses]
     return [
-        ("people", ", ".join(_signer_text(each) for each in policy.signers if not each.machine)),
+        ("people", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
         *(
-            ("machine", _machine_text(each, policy) if with_keys else _signer_text(each))
-            for each in policy.signers
-            if each.machine
+            ("machine", _machine_text(signer, policy) if with_keys else _signer_text(signer))
+            for signer in policy.signers
+            if signer.machine
         ),
         *_rules(policy),
         *_settings(settings),
-        *(("release key", release_key_text(each.key, each.products)) for each in policy.release_keys),
+        *(("release key", release_key_text(key.key, key.products)) for key in policy.release_keys),
         *([("holders", holders_text(holders))] if holders else []),
         ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
         ("root", f"{root_text(root)} can change everything"),
@@ -67,10 +67,10 @@ def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
         return key_text(key) + (" (blocked)" if key.id in blocked else "")
 
     return [
-        *((each.name, text_of(key)) for each in policy.signers for key in each.keys),
-        *((f"{each.name}'s agent", text_of(each.key)) for each in agent_keys_of(policy)),
+        *((signer.name, text_of(key)) for signer in policy.signers for key in signer.keys),
+        *((f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
-        *(("revoked", former_key_text(each.id, owners)) for each in policy.revoked_keys),
+        *(("revoked", former_key_text(revoked_key.id, owners)) for revoked_key in policy.revoked_keys),
     ]
 
 
@@ -106,8 +106,8 @@ def _settings(settings: PolicySettings | Unreadable) -> Iterator[Line]:
         yield "invited", ", then ".join(settings.turns)
     veto, report = duration_text(settings.veto_window), duration_text(settings.report_within)
     yield "break-glasses", f"{settings.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
-    yield from (("source", source_text(each)) for each in settings.sources or ())
-    yield from (("job", job_text(each)) for each in settings.jobs or ())
-    yield from (("account", account_text(each)) for each in settings.accounts or ())
+    yield from (("source", source_text(source)) for source in settings.sources or ())
+    yield from (("job", job_text(job)) for job in settings.jobs or ())
+    yield from (("account", account_text(account)) for account in settings.accounts or ())
     if settings.drill:
         yield "demo", "one person has all the keys, so verify refuses its releases"

@@ -36,9 +36,11 @@ def cost_of_lost_key(root: Root) -> str:
 
 def _irreplaceable(root: Root) -> list[str]:
     """Return the members whose only key the root cannot do without."""
-    able = [each for each in root.signers if each.keys]
+    able = [signer for signer in root.signers if signer.keys]
     return (
-        [each.name for each in able if len(each.keys) == 1] if len(able) <= count_seats(root.quorum) else []
+        [signer.name for signer in able if len(signer.keys) == 1]
+        if len(able) <= count_seats(root.quorum)
+        else []
     )
 
 
@@ -50,13 +52,15 @@ def _expiry(policy: Policy, at: datetime) -> Iterator[str]:
 
 def _root(root: Root, policy: Policy) -> Iterator[str]:
     threshold = count_seats(root.quorum)
-    members = {each.name for each in root.signers}
+    members = {signer.name for signer in root.signers}
     if threshold == 1:
         yield "One member of the root can change everything, and so can a thief of that key"
     if stuck := _irreplaceable(root):
         yield f"The root needs {all_of(stuck)}, so each should add a spare key: key rotate --spare"
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
-        by_role = members_by_role({each.name: each.roles for each in policy.signers if each.name in members})
+        by_role = members_by_role(
+            {signer.name: signer.roles for signer in policy.signers if signer.name in members}
+        )
         for role, names in by_role.items():
             if threshold <= len(names) < len(members):
                 yield f"Those in {role} can change everything without any other role"
@@ -66,7 +70,7 @@ def _root(root: Root, policy: Policy) -> Iterator[str]:
 
 
 def _rules(policy: Policy) -> Iterator[str]:
-    able = [each for each in policy.signers if each.keys]
+    able = [signer for signer in policy.signers if signer.keys]
     for rule in policy.rules:
         if not can_be_filled(rule, able):
             yield f"Too few have keys for a {rule.action} of {_products(rule)}"
@@ -76,7 +80,9 @@ def _rules(policy: Policy) -> Iterator[str]:
         elif rule.action is Action.RELEASE and (needed := indispensable(rule, able)):
             yield f"Without {all_of(needed, 'or')}, {_products(rule)} cannot be released"
     for rule in rules_for(Action.RELEASE, policy.rules):
-        if lasting := {each for each in rule.products if policy.find_rule(Action.REVOKE, each) is None}:
+        if lasting := {
+            product for product in rule.products if policy.find_rule(Action.REVOKE, product) is None
+        }:
             yield f"No release of {names_text(sorted(lasting), 'or')} can be revoked: no rule says how"
 
 
@@ -98,7 +104,7 @@ def _people_needed(rule: Rule) -> int:
 
 def _witnesses(policy: Policy) -> Iterator[str]:
     if len(policy.log.witnesses) == policy.log.threshold:
-        names = all_of((witness_owner(each.name) for each in policy.log.witnesses), "or")
+        names = all_of((witness_owner(witness.name) for witness in policy.log.witnesses), "or")
         yield f"Nothing is published while the agent of {names} is off"
 
 

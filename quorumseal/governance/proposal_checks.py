@@ -17,17 +17,17 @@ from quorumseal.governance.formatting import expiry_text, fingerprint
 from quorumseal.governance.key_share_holders import check_holders
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import PolicyContext
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.review import sponsors_of
 from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
-from quorumseal.rules.proposals import Proposal, check_follows
+from quorumseal.rules.proposals import Proposal, check_valid_successor
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 MAX_POLICY_LIFE: Final = timedelta(days=2 * 366)
 
@@ -39,39 +39,43 @@ def check_founding(
     root, policy = proposal.root, proposal.policy
     if root is None or root.organisation != organisation:
         raise unsafe(f"What the coordinator proposes does not found {organisation}")
-    check_follows(proposal, None, MemoryStore())
+    check_valid_successor(proposal, None, MemoryStore())
     keyring = replace(keyring_of(policy), revoked=(), holders=None)
     _check_drafted(proposal, root, keyring, DraftBase(), at=at)
     if keyring.keys_of(name) != own:
         raise unsafe(f"The founding does not list the keys of this home, and no others, for {name}")
-    for each in policy.signers:
-        if each.keys and (len(each.keys) > 1 or each.keys[0].is_passkey or each.name not in keyring.agents):
-            raise unsafe(f"The founding lists keys for {each.name} that no join makes")
+    for signer in policy.signers:
+        if signer.keys and (
+            len(signer.keys) > 1 or signer.keys[0].is_passkey or signer.name not in keyring.agents
+        ):
+            raise unsafe(f"The founding lists keys for {signer.name} that no join makes")
     check_expiry(policy, at)
     return root
 
 
-def check_change(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> None:
+def check_change(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> None:
     """Refuse what no later rule could catch: the specification's "What signers must check"."""
-    state, policy = memory.state, proposal.policy
-    check_follows(proposal, state, memory.history)
+    state, policy = policy_context.state, proposal.policy
+    check_valid_successor(proposal, state, policy_context.history)
     is_new_log = policy.log.origin != state.policy.log.origin
-    if is_new_log and proposal.inherited != memory.outcomes:
+    if is_new_log and proposal.inherited != policy_context.outcomes:
         reason = (
             "The new log would not take over exactly the releases and revocations that this machine knows"
         )
         raise unsafe(
             reason, "Have the operator restore it from the newest copy. Yours:", "fetch --log log.transfer"
         )
-    past = DraftBase(
+    base = DraftBase(
         root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
     )
-    _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), past, at=at)
-    good_until = {each.id: memory.heads.index(each.good_until) for each in policy.revoked_keys}
+    _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
+    good_until = {key.id: policy_context.heads.index(key.good_until) for key in policy.revoked_keys}
     if len(good_until) < len(policy.revoked_keys):
         raise unsafe("The proposal revokes one key twice")
-    for each in state.policy.revoked_keys:
-        if good_until.get(each.id, len(memory.heads)) > memory.heads.index(each.good_until):
+    for revoked_key in state.policy.revoked_keys:
+        if good_until.get(revoked_key.id, len(policy_context.heads)) > policy_context.heads.index(
+            revoked_key.good_until
+        ):
             raise unsafe("The proposal would let a revoked key count for more than it does now")
     check_holders(state.root.organisation, state.policy, policy)
     if is_demo(policy) != is_demo(state.policy):
@@ -79,21 +83,23 @@ def check_change(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> 
     check_expiry(policy, at)
 
 
-def check_sponsored(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> None:
+def check_sponsored(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> None:
     """Refuse what no member of the present root has signed, unless a coordinator has a right to ask for it.
 
     The proposal has only valid signatures.  One on the next root is not enough: anybody could put another
     policy beside it.
     """
-    if not sponsors_of(proposal, memory.state) and not changes_only_log(proposal, memory, at=at):
+    if not sponsors_of(proposal, policy_context.state) and not changes_only_log(
+        proposal, policy_context, at=at
+    ):
         raise unsafe("No member of the root has signed this proposal, and it changes more than the log")
 
 
-def changes_only_log(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> bool:
+def changes_only_log(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> bool:
     """Whether a proposal changes only the log's key or origin, and renews a policy that is about to end."""
-    policy, state = proposal.policy, memory.state
+    policy, state = proposal.policy, policy_context.state
     allowed = draft_log_change(
-        state, memory.history, origin=policy.log.origin, log_key=policy.log.key, at=at
+        state, policy_context.history, origin=policy.log.origin, log_key=policy.log.key, at=at
     ).policy
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
@@ -105,16 +111,16 @@ def check_chosen(proposal: Proposal, fingerprints: Set[str]) -> None:
     keyring = keyring_of(proposal.policy)
     listed = {fingerprint(key) for name in keyring.signing for key in keyring.keys_of(name)}
     if missing := fingerprints - listed:
-        reason = f"The policy would not list the key {as_word(min(missing))}"
+        reason = f"The policy would not list the key {shell_quote(min(missing))}"
         raise unsafe(reason, "Compare it with its owner again. If it is right, tell your colleagues.")
 
 
-def check_since(proposal: Proposal, memory: PolicyContext, since: datetime) -> None:
+def check_since(proposal: Proposal, policy_context: PolicyContext, since: datetime) -> None:
     """Refuse a proposal that trusts the keys that it revokes for longer than this signer's evidence does."""
     revoked = proposal.policy.revoked_keys
-    most = memory.heads.index(memory.head_before(since, {key.id for key in revoked}))
-    for key in set(revoked) - set(memory.state.policy.revoked_keys):
-        if memory.heads.index(key.good_until) > most:
+    most = policy_context.heads.index(policy_context.head_before(since, {key.id for key in revoked}))
+    for key in set(revoked) - set(policy_context.state.policy.revoked_keys):
+        if policy_context.heads.index(key.good_until) > most:
             raise unsafe(
                 "This machine cannot confirm that every release that the proposal retains existed before"
                 f" {time_text(since)}",
@@ -125,12 +131,12 @@ def check_since(proposal: Proposal, memory: PolicyContext, since: datetime) -> N
 
 
 def _check_drafted(
-    proposal: Proposal, root: Root, keyring: Keyring, past: DraftBase, *, at: datetime
+    proposal: Proposal, root: Root, keyring: Keyring, base: DraftBase, *, at: datetime
 ) -> None:
-    plan = read_plan(write_plan(plan_of(root, proposal.policy)))
-    check_plan(plan, is_founding=past.root is None)
+    config = read_policy_config(write_policy_config(plan_of(root, proposal.policy)))
+    check_plan(config, is_founding=base.root is None)
     unblocks = unblocks_of(proposal.policy)
-    drafted = draft(plan, keyring, past, unblocks=unblocks, renews_root=proposal.root is not None, at=at)
+    drafted = draft(config, keyring, base, unblocks=unblocks, renews_root=proposal.root is not None, at=at)
     if drafted != replace(proposal, root_signatures=(), policy_signatures=()):
         raise unsafe("The proposal holds something that no policy.toml says, so it cannot be shown whole")
     _check_keys(proposal.policy)
@@ -138,7 +144,7 @@ def _check_drafted(
 
 def _check_keys(policy: Policy) -> None:
     """Format 1 lets keys be listed that verify nothing today.  Nobody could say whose they are."""
-    if any(load_key(key) is None for key in (*policy.keys, *(each.key for each in agent_keys_of(policy)))):
+    if any(load_key(key) is None for key in (*policy.keys, *(key.key for key in agent_keys_of(policy)))):
         raise unsafe("The proposal lists a key that this version cannot use")
 
 

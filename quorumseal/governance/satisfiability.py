@@ -15,43 +15,47 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.untrusted_text import visible
 
 
-def check_plan(plan: PolicyConfig, *, is_founding: bool) -> None:
+def check_plan(config: PolicyConfig, *, is_founding: bool) -> None:
     """Later on, somebody may be without a key for a while: a stolen one must go even if no other is there."""
-    _check_names(plan)
-    with_keys = plan.roles_of.keys() - plan.without_keys
-    if len(plan.people.keys() & with_keys) < 2:
+    _check_names(config)
+    with_keys = config.roles_of.keys() - config.without_keys
+    if len(config.people.keys() & with_keys) < 2:
         reason = "One person cannot be a quorum: nobody approves their own request alone"
         raise unworkable(reason, "Name a second person. To play a release by yourself: quorumseal try")
     _check_reach(
-        "the root", plan.root & with_keys, plan.root_threshold, "the policy could never change again"
+        "the root", config.root & with_keys, config.root_threshold, "the policy could never change again"
     )
-    witnesses = with_keys & (plan.people.keys() if plan.witnesses is None else plan.witnesses)
-    _check_reach("the witnesses", witnesses, plan.witness_threshold, "nothing could be published")
-    if len(witnesses) > MAX_WITNESSES or len(plan.roles_of) > MAX_SIGNERS:
+    witnesses = with_keys & (config.people.keys() if config.witnesses is None else config.witnesses)
+    _check_reach("the witnesses", witnesses, config.witness_threshold, "nothing could be published")
+    if len(witnesses) > MAX_WITNESSES or len(config.roles_of) > MAX_SIGNERS:
         raise mistake(
             f"A policy has room for {MAX_SIGNERS:,} signers, and {MAX_WITNESSES} witnesses among them"
         )
-    if not rules_for(Action.RELEASE, plan.rules):
+    if not rules_for(Action.RELEASE, config.rules):
         raise unworkable("No rule is for a release", 'Write a [[rule]] with action = "release".')
-    for rule in plan.rules:
-        _check_rule(rule, plan, plan.without_keys if is_founding else frozenset())
-    _check_release_keys(plan, is_founding=is_founding)
-    _check_jobs(plan)
+    for rule in config.rules:
+        _check_rule(rule, config, config.without_keys if is_founding else frozenset())
+    _check_release_keys(config, is_founding=is_founding)
+    _check_jobs(config)
 
 
-def _check_jobs(plan: PolicyConfig) -> None:
+def _check_jobs(config: PolicyConfig) -> None:
     """The coordinator has the key of a job's machine, so that machine only asks for releases."""
-    accounts = plan.settings.accounts or ()
-    _check_known("[accounts]", [each.name for each in accounts], plan.people.keys(), "person")
-    for (host, number), count in Counter((each.host, each.number) for each in accounts).items():
+    accounts = config.settings.accounts or ()
+    _check_known("[accounts]", [account.name for account in accounts], config.people.keys(), "person")
+    for (host, number), count in Counter((account.host, account.number) for account in accounts).items():
         if count > 1:
             raise mistake(f"{count} people have the account {number} at {host}")
-    releases = rules_for(Action.RELEASE, plan.rules)
-    barred = {role for rule in plan.rules for role in (*rule.veto, *(need.role for need in rule.quorum))}
-    barred |= {role for rule in plan.rules if rule not in releases for role in rule.requesters}
-    for job in plan.settings.jobs or ():
-        _check_known(f"The job of {job.product}", [job.machine], plan.machines.keys(), "machine")
-        roles = plan.machines[job.machine]
+    releases = rules_for(Action.RELEASE, config.rules)
+    barred = {
+        role
+        for rule in config.rules
+        for role in (*rule.veto, *(requirement.role for requirement in rule.quorum))
+    }
+    barred |= {role for rule in config.rules if rule not in releases for role in rule.requesters}
+    for job in config.settings.jobs or ():
+        _check_known(f"The job of {job.product}", [job.machine], config.machines.keys(), "machine")
+        roles = config.machines[job.machine]
         next_step = "Give it a role of its own, among a release's requesters."
         if not any(job.product in rule.products and roles & rule.requesters for rule in releases):
             raise mistake(f"No rule lets {job.machine} ask for a release of {job.product}", next_step)
@@ -61,16 +65,16 @@ def _check_jobs(plan: PolicyConfig) -> None:
         if any(roles & rule.requesters and count_seats(rule.quorum) == 1 for rule in releases):
             reason = f"An approver who runs the coordinator could ask as {job.machine}, and release alone"
             raise mistake(reason, "Have two approve. With requester_counts = true, one is whoever pushed.")
-        if job.machine in (plan.witnesses or ()):
+        if job.machine in (config.witnesses or ()):
             raise mistake(f"{job.machine} cannot be a witness: the coordinator has its keys")
 
 
-def _check_release_keys(plan: PolicyConfig, *, is_founding: bool) -> None:
+def _check_release_keys(config: PolicyConfig, *, is_founding: bool) -> None:
     """Stock tools know no product.  So a key names each of its own, and no later product is among them."""
-    if is_founding and plan.release_keys:
+    if is_founding and config.release_keys:
         raise mistake("A release key comes after the founding", "Leave [[release_key]] out for now.")
-    released = {product for rule in rules_for(Action.RELEASE, plan.rules) for product in rule.products}
-    named = Counter(product for each in plan.release_keys for product in sorted(each.products))
+    released = {product for rule in rules_for(Action.RELEASE, config.rules) for product in rule.products}
+    named = Counter(product for key in config.release_keys for product in sorted(key.products))
     for product, count in named.items():
         if product not in released:
             raise mistake(f"A release key names {product}, but no rule is for a release of it")
@@ -78,30 +82,32 @@ def _check_release_keys(plan: PolicyConfig, *, is_founding: bool) -> None:
             raise mistake(f"There are {count} release keys for {product}", "Leave it to one of them.")
 
 
-def _check_names(plan: PolicyConfig) -> None:
-    if both := plan.people.keys() & plan.machines.keys():
+def _check_names(config: PolicyConfig) -> None:
+    if both := config.people.keys() & config.machines.keys():
         raise mistake(f"{min(both)} is among the people and among the machines")
-    _check_known("[root]", plan.root, plan.people.keys(), "person")
-    _check_known("without_keys", plan.without_keys, plan.roles_of.keys(), "person")
-    _check_known("[witnesses]", plan.witnesses or (), plan.roles_of.keys(), "person or machine")
-    roles = {EVERYONE}.union(*plan.roles_of.values())
+    _check_known("[root]", config.root, config.people.keys(), "person")
+    _check_known("without_keys", config.without_keys, config.roles_of.keys(), "person")
+    _check_known("[witnesses]", config.witnesses or (), config.roles_of.keys(), "person or machine")
+    roles = {EVERYONE}.union(*config.roles_of.values())
     if ANYBODY in roles:
         raise mistake(f"A role called {ANYBODY} would look like {EVERYONE}")
-    _check_known("settings.turns", plan.settings.turns, roles, "role")
-    for rule in plan.rules:
-        named = {*rule.requesters, *rule.veto, *(need.role for need in rule.quorum)}
+    _check_known("settings.turns", config.settings.turns, roles, "role")
+    for rule in config.rules:
+        named = {*rule.requesters, *rule.veto, *(requirement.role for requirement in rule.quorum)}
         _check_known(f"The rule for {_about(rule)}", named, roles, "role")
-    products = {product for rule in plan.rules for product in rule.products}
-    _check_known("[sources]", [each.product for each in plan.settings.sources or ()], products, "product")
-    ruled = Counter((rule.action, product) for rule in plan.rules for product in sorted(rule.products))
+    products = {product for rule in config.rules for product in rule.products}
+    _check_known(
+        "[sources]", [source.product for source in config.settings.sources or ()], products, "product"
+    )
+    ruled = Counter((rule.action, product) for rule in config.rules for product in sorted(rule.products))
     for (action, product), count in ruled.items():
         if count > 1:
             raise mistake(f"There are {count} rules for a {action} of {product}")
     try:
-        ZoneInfo(plan.settings.calendar.zone)
+        ZoneInfo(config.settings.calendar.zone)
     except (KeyError, ValueError, OSError):
         raise mistake(
-            f"calendar.zone: there is no time zone {visible(plan.settings.calendar.zone)}"
+            f"calendar.zone: there is no time zone {visible(config.settings.calendar.zone)}"
         ) from None
 
 
@@ -117,12 +123,15 @@ def _check_reach(who: str, members: Set[str], threshold: int, consequence: str) 
         raise unworkable(reason, "Add a member, or lower the threshold.")
 
 
-def _check_rule(rule: Rule, plan: PolicyConfig, unable: Set[str]) -> None:
+def _check_rule(rule: Rule, config: PolicyConfig, unable: Set[str]) -> None:
     signers = [
         Signer(
-            name=name, machine=name in plan.machines, roles=frozenset() if name in unable else roles, keys=()
+            name=name,
+            machine=name in config.machines,
+            roles=frozenset() if name in unable else roles,
+            keys=(),
         )
-        for name, roles in plan.roles_of.items()
+        for name, roles in config.roles_of.items()
     ]
     asking = requesters_of(rule, signers)
     if not asking:

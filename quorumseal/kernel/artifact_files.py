@@ -28,11 +28,11 @@ class ArtifactFile(Frozen):
 def match_files(request: Request, files: Sequence[ArtifactFile], *, renamed: bool) -> tuple[Subject, ...]:
     """Return the artifact that each file is; refuse a directory that is not the whole release."""
     release = f"{request.product} {request.version}"
-    artifacts = {each.name: each for each in request.artifacts if each.uri is None}
+    artifacts = {subject.name: subject for subject in request.artifacts if subject.uri is None}
     require(bool(files), "artifact.missing", release=release, names=tuple(artifacts))
     matched = tuple(_match(file, artifacts, release, renamed=renamed) for file in files)
     if any(file.in_directory for file in files):
-        missing = tuple(sorted(artifacts.keys() - {each.name for each in matched}))
+        missing = tuple(sorted(artifacts.keys() - {subject.name for subject in matched}))
         require(not missing, "artifact.missing", release=release, names=missing)
     return matched
 
@@ -55,7 +55,7 @@ def _match(file: ArtifactFile, artifacts: Mapping[str, Subject], release: str, *
             called.digest.sha256 == file.sha256, "artifact.other", release=release, path=file.path, **hashes
         )
         return called
-    same = next((each for each in artifacts.values() if each.digest.sha256 == file.sha256), None)
+    same = next((subject for subject in artifacts.values() if subject.digest.sha256 == file.sha256), None)
     if same is None:
         raise QuorumsealError("artifact.other", release=release, path=file.path, found=file.sha256.hex())
     require(renamed, "artifact.renamed", release=release, path=file.path, name=same.name)
@@ -68,5 +68,5 @@ def _find_by_path(path: str, artifacts: Mapping[str, Subject]) -> Subject | None
     for start in range(len(parts)):
         if (end := "/".join(parts[start:])) in artifacts:
             return artifacts[end]
-    alike = [each for name, each in artifacts.items() if name.rpartition("/")[2] == parts[-1]]
+    alike = [subject for name, subject in artifacts.items() if name.rpartition("/")[2] == parts[-1]]
     return alike[0] if len(alike) == 1 else None

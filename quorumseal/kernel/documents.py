@@ -85,14 +85,16 @@ def read_payload(payload: bytes, kind: type[_Predicate]) -> _Predicate:
 def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Sequence[Subject]]) -> _Predicate:
     """Return a document of one of these kinds, if it has the subjects that belong to its kind (D)."""
     value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
-    kind = next((each for each in subjects if _find_type(value, "predicateType") == each.TYPE), None)
+    kind = next((subject for subject in subjects if _find_type(value, "predicateType") == subject.TYPE), None)
     if kind is None or _find_type(value, "_type") != IN_TOTO:
         raise QuorumsealError("format.unknown")
     check_spelling(value, payload)
     fields = FieldReader(value)
     fields.text("_type")
     fields.text("predicateType")
-    require(fields.value("subject") == [each.to_json() for each in subjects[kind]], "statement.subjects")
+    require(
+        fields.value("subject") == [subject.to_json() for subject in subjects[kind]], "statement.subjects"
+    )
     predicate = kind.read(fields.object("predicate"), digest=digest_of(payload))
     fields.require_all_read()
     return predicate
@@ -104,7 +106,7 @@ def write_payload(predicate: Predicate, subjects: Sequence[Subject] = NOTHING) -
             "_type": IN_TOTO,
             "predicateType": predicate.TYPE,
             "predicate": predicate.to_json(),
-            "subject": [each.to_json() for each in subjects],
+            "subject": [subject.to_json() for subject in subjects],
         }
     )
 

@@ -47,8 +47,10 @@ def witnessed_at(
     for proof in proofs:
         checkpoint = open_checkpoint(proof.checkpoint, log.origin, [log_key])
         verify_inclusion(leaf, proof.index, checkpoint.size, proof.inclusion, checkpoint.root)
-        for each in read_cosignatures(proof.checkpoint, cosigners):
-            earliest[each.cosigner.name] = min(each.at, earliest.get(each.cosigner.name, each.at))
+        for cosignature in read_cosignatures(proof.checkpoint, cosigners):
+            earliest[cosignature.cosigner.name] = min(
+                cosignature.at, earliest.get(cosignature.cosigner.name, cosignature.at)
+            )
 
     require(len(earliest) >= log.threshold, "log.witnesses", found=len(earliest), threshold=log.threshold)
     return max(entry.at, sorted(earliest.values())[log.threshold - 1])

@@ -22,7 +22,7 @@ Quorum: TypeAlias = Annotated[tuple[RoleRequirement, ...], Bounds(1, MAX_ROLES_P
 
 
 def count_seats(quorum: Sequence[RoleRequirement]) -> int:
-    return sum(need.threshold for need in quorum)
+    return sum(requirement.threshold for requirement in quorum)
 
 
 def fill_seats(quorum: Sequence[RoleRequirement], roles_of: Mapping[str, Set[str]]) -> dict[str, str]:
@@ -41,7 +41,7 @@ def fill_seats(quorum: Sequence[RoleRequirement], roles_of: Mapping[str, Set[str
                 return True
         return False
 
-    for need in quorum:
-        for _ in range(need.threshold):
-            seat_one_more(need.role, set())
+    for requirement in quorum:
+        for _ in range(requirement.threshold):
+            seat_one_more(requirement.role, set())
     return seated

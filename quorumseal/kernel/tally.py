@@ -46,7 +46,9 @@ class Tally(Frozen):
 
     @property
     def short_roles(self) -> tuple[str, ...]:
-        return tuple(each.role for each in self.seats if len(each.signers) < each.threshold)
+        return tuple(
+            role_tally.role for role_tally in self.seats if len(role_tally.signers) < role_tally.threshold
+        )
 
     @property
     def is_approved(self) -> bool:
@@ -62,9 +64,9 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 
     # C3.
     rejected: dict[str, set[str]] = defaultdict(set)
-    for each in ceremony.decisions:
-        if isinstance(no := each.decision, Rejection):
-            rejected[no.signer] |= no.roles & policy.roles_held(no.signer, each.key)
+    for signed_decision in ceremony.decisions:
+        if isinstance(no := signed_decision.decision, Rejection):
+            rejected[no.signer] |= no.roles & policy.roles_held(no.signer, signed_decision.key)
 
     # C4.
     left_out = {*rejected, *_machines_without_seat(policy, rule)}
@@ -77,16 +79,20 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 
     # C7.
     seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
-    decided = left_out | {each.decision.signer for each in ceremony.decisions}
+    decided = left_out | {decision.decision.signer for decision in ceremony.decisions}
 
-    def seats_of(need: RoleRequirement) -> RoleTally:
-        one_more = _add_passkeys({**own, _NEWCOMER: {need.role}}, by_passkey, persons, rule)
+    def seats_of(requirement: RoleRequirement) -> RoleTally:
+        one_more = _add_passkeys({**own, _NEWCOMER: {requirement.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
-        members = {each.name for each in policy.signers if need.role in each.roles and _can_sign(each, rule)}
+        members = {
+            signer.name
+            for signer in policy.signers
+            if requirement.role in signer.roles and _can_sign(signer, rule)
+        }
         return RoleTally(
-            role=need.role,
-            threshold=need.threshold,
-            signers=_sorted(name for name, role in seated.items() if role == need.role),
+            role=requirement.role,
+            threshold=requirement.threshold,
+            signers=_sorted(name for name, role in seated.items() if role == requirement.role),
             awaited=_sorted(members - decided) if has_room else (),
         )
 
@@ -119,7 +125,7 @@ def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
 def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
     """C4.  Whoever has a machine that may ask would ask and approve; and an emergency needs people."""
     machines = (signer for signer in policy.signers if signer.machine)
-    return {each.name for each in machines if rule.action.is_temporary or each.roles & rule.requesters}
+    return {signer.name for signer in machines if rule.action.is_temporary or signer.roles & rule.requesters}
 
 
 def _roles_of_approvals(
@@ -128,18 +134,18 @@ def _roles_of_approvals(
     """C5.  Return the roles in which signers approved by their own keys, and those by passkeys."""
     own: dict[str, set[str]] = defaultdict(set)
     by_passkey: dict[str, set[str]] = defaultdict(set)
-    for each in ceremony.decisions:
-        yes = each.decision
-        if not isinstance(yes, Approval) or yes.signer in left_out or each.key.id in void:
+    for decision in ceremony.decisions:
+        yes = decision.decision
+        if not isinstance(yes, Approval) or yes.signer in left_out or decision.key.id in void:
             continue
-        roles = yes.roles & policy.roles_held(yes.signer, each.key)
-        for need in rule.quorum:
-            if need.role not in roles:
+        roles = yes.roles & policy.roles_held(yes.signer, decision.key)
+        for requirement in rule.quorum:
+            if requirement.role not in roles:
                 continue
-            if each.key.is_passkey:  # a page makes no checks, whatever it states
-                by_passkey[yes.signer].add(need.role)
-            elif need.checks <= yes.checks | ceremony.request.waivers:
-                own[yes.signer].add(need.role)
+            if decision.key.is_passkey:  # a page makes no checks, whatever it states
+                by_passkey[yes.signer].add(requirement.role)
+            elif requirement.checks <= yes.checks | ceremony.request.waivers:
+                own[yes.signer].add(requirement.role)
     return dict(own), dict(by_passkey)
 
 
@@ -150,7 +156,7 @@ def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule
     if len(looked) < (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS):
         return own
     checked = {role for name in looked for role in own[name]}
-    unchecked = {need.role for need in rule.quorum if need.checks} - checked
+    unchecked = {requirement.role for requirement in rule.quorum if requirement.checks} - checked
     added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in by_passkey.items()}
     return {**own, **added}
 

@@ -53,53 +53,60 @@ class WitnessState(Frozen):
 def open_ledger(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
     """Return the ledger after the first entry that a witness reads."""
     require(entry.type is EntryType.POLICY, "log.policy")
-    adoption = read_body(entry, PolicyEntryBody)
-    ledger = _begin_log(open_policy(adoption.signed, pinned), adoption.inherited, entry)
-    return _record(ledger, entry, at)
+    body = read_body(entry, PolicyEntryBody)
+    witness_state = _begin_log(open_policy(body.signed, pinned), body.inherited, entry)
+    return _record(witness_state, entry, at)
 
 
-def append(ledger: WitnessState, entry: Entry, *, at: datetime) -> WitnessState:
+def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> WitnessState:
     """Return the ledger after one more entry, of this log or as the first of the next."""
-    require(ledger.at <= entry.at, "log.time")  # W1
+    require(witness_state.at <= entry.at, "log.time")  # W1
     match entry.type:
         case EntryType.POLICY:
-            ledger = _adopt(ledger, entry)
+            witness_state = _adopt(witness_state, entry)
         case EntryType.STATEMENT if entry.previous is None:
-            ledger = _open(ledger, entry)
+            witness_state = _open(witness_state, entry)
         case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
-            ledger = _continue(ledger, entry)
+            witness_state = _continue(witness_state, entry)
         case EntryType.STATUS:
-            require(entry.holds_head(ledger.head), "log.status")  # W4
+            require(entry.holds_head(witness_state.head), "log.status")  # W4
         case _:
             pass  # a note, for the coordinator's own rules
-    return _record(ledger, entry, at)
+    return _record(witness_state, entry, at)
 
 
-def _record(ledger: WitnessState, entry: Entry, at: datetime) -> WitnessState:
+def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessState:
     # W1.
     require(entry.at - MAX_CLOCK_SKEW <= at, "log.time")
-    require(entry.policy == ledger.policy.digest, "log.policy")
-    tree, _ = ledger.tree.extend([leaf_hash(entry.data)])
-    return replace(ledger, tree=tree, at=entry.at)
+    require(entry.policy == witness_state.policy.digest, "log.policy")
+    tree, _ = witness_state.tree.extend([leaf_hash(entry.data)])
+    return replace(witness_state, tree=tree, at=entry.at)
 
 
-def _adopt(ledger: WitnessState, entry: Entry) -> WitnessState:
-    adoption, old = read_body(entry, PolicyEntryBody), ledger.policy
-    new = open_policy(adoption.signed, old.root)
+def _adopt(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    body, old = read_body(entry, PolicyEntryBody), witness_state.policy
+    new = open_policy(body.signed, old.root)
 
     # W5.  Policies may have been lost with the log, but no revocation, and no release by accident.
     if new.log.origin != old.log.origin:
         require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
-        running = {each for each in ledger.outcomes if each.revocation and each.revocation.holds_at(entry.at)}
-        require({*running, *ledger.outcomes[ledger.settled :]} <= set(adoption.inherited), "log.outcomes")
-        return _begin_log(new, adoption.inherited, entry)
+        running = {
+            outcome
+            for outcome in witness_state.outcomes
+            if outcome.revocation and outcome.revocation.holds_at(entry.at)
+        }
+        require(
+            {*running, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),
+            "log.outcomes",
+        )
+        return _begin_log(new, body.inherited, entry)
 
     # W2.  A draft may be older than the newest outcomes, but by one policy at most: see V3.
-    heads = heads_of(ledger.outcomes)
+    heads = heads_of(witness_state.outcomes)
     require(new.history == old.lineage, "log.policy")
-    require(new.seen in heads[ledger.settled :] and not adoption.inherited, "log.outcomes")
+    require(new.seen in heads[witness_state.settled :] and not body.inherited, "log.outcomes")
     _check_good_until(new, heads)
-    return replace(ledger, policy=new, open={}, opened={}, settled=len(ledger.outcomes))
+    return replace(witness_state, policy=new, open={}, opened={}, settled=len(witness_state.outcomes))
 
 
 def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
@@ -124,31 +131,31 @@ def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
     require({key.good_until for key in policy.revoked_keys} <= set(heads), "log.outcomes")
 
 
-def _open(ledger: WitnessState, entry: Entry) -> WitnessState:
+def _open(witness_state: WitnessState, entry: Entry) -> WitnessState:
     """W3.  A request that opened again would leave its veto behind."""
-    ceremony = open_ceremony(ledger.policy, entry)
+    ceremony = open_ceremony(witness_state.policy, entry)
     request = ceremony.request
-    require(request.digest not in ledger.opened and entry.at < request.expires, "log.ceremony")
-    unexpired = {name: expires for name, expires in ledger.opened.items() if entry.at < expires}
+    require(request.digest not in witness_state.opened and entry.at < request.expires, "log.ceremony")
+    unexpired = {name: expires for name, expires in witness_state.opened.items() if entry.at < expires}
     return replace(
-        ledger,
-        open={**ledger.open, request.digest: ceremony},
+        witness_state,
+        open={**witness_state.open, request.digest: ceremony},
         opened={**unexpired, request.digest: request.expires},
     )
 
 
-def _continue(ledger: WitnessState, entry: Entry) -> WitnessState:
+def _continue(witness_state: WitnessState, entry: Entry) -> WitnessState:
     """W3.  No commit is skipped, or a witness that cannot read one would keep another list of outcomes."""
     name = entry.ceremony or ""
-    require(name in ledger.open, "log.ceremony")
-    others = dict(ledger.open)
+    require(name in witness_state.open, "log.ceremony")
+    others = dict(witness_state.open)
     ceremony = others.pop(name)
     if entry.type is EntryType.ABORT:
         check_continues(ceremony, entry)
-        return replace(ledger, open=others)
+        return replace(witness_state, open=others)
     require(entry.at < ceremony.request.expires, "log.ceremony")
     if entry.type is EntryType.STATEMENT:
-        return replace(ledger, open={**others, name: add_decision(ceremony, entry)})
+        return replace(witness_state, open={**others, name: add_decision(ceremony, entry)})
     outcome = commit_ceremony(ceremony, entry).outcome
-    outcomes, head = (*ledger.outcomes, outcome), next_head(ledger.head, outcome)
-    return replace(ledger, open=others, outcomes=outcomes, head=head)
+    outcomes, head = (*witness_state.outcomes, outcome), next_head(witness_state.head, outcome)
+    return replace(witness_state, open=others, outcomes=outcomes, head=head)

@@ -17,7 +17,7 @@ from typing import Final
 from quorumseal.errors import BadSignatureError, InvalidKeyError, UserFacingError
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 MAX_ANSWER_SECONDS: Final = 20.0
 """Less than the coordinator waits for a release key, so that it hears why."""
@@ -56,7 +56,9 @@ class KmsKey:
         with suppress(BadSignatureError, ValueError):
             self.public.verify(signature := bytes.fromhex(answer), message)
             return signature
-        reason = f"{as_word(self._address)} answers with another key than that in {as_word(self._file)}"
+        reason = (
+            f"{shell_quote(self._address)} answers with another key than that in {shell_quote(self._file)}"
+        )
         next_step = "Check the name and the version. If they are right, ask who has replaced the key."
         raise UserFacingError("key.replaced", reason, next_step)
 
@@ -81,7 +83,7 @@ class KmsKey:
         return line
 
     def _explain(self, error: str) -> UserFacingError:
-        key, service = as_word(self._address), self._address.partition(":")[0]
+        key, service = shell_quote(self._address), self._address.partition(":")[0]
         if error in ("ModuleNotFoundError", "UnsupportedLibraryError"):
             extra = "quorumseal[kms]" if service == "hv" else f"securesystemslib[{service}]"
             return UserFacingError("usage.install", f"The library for {key} is missing", f"Install {extra}.")
@@ -99,7 +101,7 @@ def read_service_key(source: str) -> PublicKey:
     try:
         return PublicKey.from_pem(read_bytes(file, _MAX_BYTES))
     except InvalidKeyError:
-        reason = f"{as_word(file)} holds no public Ed25519 or P-256 key in PEM"
+        reason = f"{shell_quote(file)} holds no public Ed25519 or P-256 key in PEM"
         raise UserFacingError("key.unusable", reason, "Make a P-256 key, and save its public half.") from None
 
 

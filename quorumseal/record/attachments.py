@@ -16,7 +16,7 @@ from quorumseal.rules.notes import DecisionNotes, Report, Unreadable, decision_n
 MAX_TEXT_CHARS: Final = 4000
 _MAX_REMEMBERED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
-    code="findings-missing", mark=Severity.ALARM, says="What was found is missing, or cannot be read"
+    code="findings-missing", mark=Severity.CRITICAL, says="What was found is missing, or cannot be read"
 )
 NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
 """Warnings about one machine, or about what came after an approval."""
@@ -65,7 +65,7 @@ class AttachmentSet:
     def despite(self, decision: Decision) -> tuple[str, ...]:
         """Return the codes of the warnings that an approval was given despite."""
         found = self.findings(decision) if isinstance(decision, Approval) else ()
-        return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
+        return tuple(dict.fromkeys(finding.code for finding in found if finding.is_warning))
 
     def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
         notes = self.notes(decision)
@@ -97,12 +97,12 @@ _read_remembered: Final = lru_cache(maxsize=1024)(_read_as_others)
 """The approvers of one release mostly find the same."""
 
 
-def shown_digests(case: CeremonyState) -> Iterator[str | None]:
+def shown_digests(ceremony_state: CeremonyState) -> Iterator[str | None]:
     """Yield what a record reads of a case."""
-    if not isinstance(case.notes, Unreadable):
-        yield case.notes.reason
-    for each in case.ceremony.decisions:
-        notes = decision_notes(each.decision)
+    if not isinstance(ceremony_state.notes, Unreadable):
+        yield ceremony_state.notes.reason
+    for decision in ceremony_state.ceremony.decisions:
+        notes = decision_notes(decision.decision)
         if not isinstance(notes, Unreadable):
             yield from (notes.findings, notes.reason)
-    yield from (each.text for each in case.declarations(Report))
+    yield from (report.text for report in ceremony_state.declarations(Report))

@@ -29,7 +29,7 @@ class Finding(JsonObject):
     @property
     def is_warning(self) -> bool:
         """Whether an approval is given despite it."""
-        return self.mark in (Severity.ALARM, Severity.WARNING)
+        return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     @property
     def is_calm(self) -> bool:
@@ -50,12 +50,15 @@ class Findings(Document):
 
 def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Return findings as they are shown and signed: each once, short, the worst first, and not too many."""
-    arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda each: each.mark.rank)
+    arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda finding: finding.mark.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
     kept, left = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
-    mark = Severity.FACT if left[0].is_calm else left[0].mark
-    return (*kept, Finding(code="more-findings", mark=mark, says=f"{len(left):,} more findings have no room"))
+    severity = Severity.FACT if left[0].is_calm else left[0].mark
+    return (
+        *kept,
+        Finding(code="more-findings", mark=severity, says=f"{len(left):,} more findings have no room"),
+    )
 
 
 def as_others_read_it(finding: Finding) -> Finding:

@@ -98,12 +98,12 @@ class ReleaseRecord(Frozen):
         return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
 
     def request(self, digest: str) -> RequestRecord:
-        return {each.digest: each for each in self.requests}[digest]
+        return {request.digest: request for request in self.requests}[digest]
 
     def awaits(self, name: str) -> bool:
         """Whether an open request waits for this signer's decision, or could still be vetoed by them."""
         return any(
-            name in each.who and each.do in (PendingAction.DECIDE, PendingAction.VETO) for each in self.next
+            name in step.who and step.do in (PendingAction.DECIDE, PendingAction.VETO) for step in self.next
         )
 
 
@@ -125,7 +125,7 @@ _MENDED_BY_ASKING: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UN
 
 def digests_to_read(cases: Sequence[CeremonyState]) -> frozenset[str]:
     """Return the attachments that a record shows: reasons, findings and reports, but no evidence."""
-    return frozenset(digest for case in cases for digest in shown_digests(case) if digest)
+    return frozenset(digest for ceremony_state in cases for digest in shown_digests(ceremony_state) if digest)
 
 
 def make_record(
@@ -137,19 +137,33 @@ def make_record(
     at: datetime,
 ) -> ReleaseRecord:
     """Make the record of one version from all its cases, with the attachments of ``digests_to_read``."""
-    attached, by_digest = AttachmentSet(attachments), {each.request.digest: each for each in cases}
-    released = (each for each in cases if each.is_committed and each.request.action.releases)
-    standings = {each.request.digest: standing_of(each, state, history, at=at) for each in released}
-    void = {digest: each.void_keys for digest, each in standings.items()}
+    attached, by_digest = (
+        AttachmentSet(attachments),
+        {ceremony_state.request.digest: ceremony_state for ceremony_state in cases},
+    )
+    released = (
+        ceremony_state
+        for ceremony_state in cases
+        if ceremony_state.is_committed and ceremony_state.request.action.releases
+    )
+    standings = {
+        ceremony_state.request.digest: standing_of(ceremony_state, state, history, at=at)
+        for ceremony_state in released
+    }
+    void = {digest: result.void_keys for digest, result in standings.items()}
     requests = tuple(record_requests(cases, void, state, history, attached, at=at))
     main = _choose_main(requests, standings)
-    case, standing = by_digest[main.digest], standings.get(main.digest)
-    verdict = _judge(main, case, standing, at)
-    events = (event for each in requests for event in events_of(by_digest[each.digest], each.kind, attached))
-    evidence = () if isinstance(case.notes, Unreadable) else case.notes.evidence
+    ceremony_state, validity = by_digest[main.digest], standings.get(main.digest)
+    verdict = _judge(main, ceremony_state, validity, at)
+    events = (
+        event
+        for request in requests
+        for event in events_of(by_digest[request.digest], request.kind, attached)
+    )
+    evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
     return ReleaseRecord(
-        product=case.request.product,
-        version=case.request.version,
+        product=ceremony_state.request.product,
+        version=ceremony_state.request.version,
         as_of=at,
         verdict=verdict,
         main=main.digest,
@@ -158,9 +172,9 @@ def make_record(
         timeline=tuple(sorted(events, key=lambda event: event.at)),
         files=main.files,
         evidence=tuple(NamedDigest(name=each.name, digest=each.attachment) for each in evidence),
-        witnesses=tuple(sorted(case.witnessed)),
+        witnesses=tuple(sorted(ceremony_state.witnessed)),
         next=(
-            *_steps_after(case, verdict, requests, cases, state),
+            *_steps_after(ceremony_state, verdict, requests, cases, state),
             *_steps_of_open(requests, by_digest, state),
             *_steps_after_policy_change(requests, cases, state, history, at),
         ),
@@ -171,36 +185,36 @@ def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, Vali
     """What consumers may have comes before what is asked for, so no new request hides a revocation."""
 
     def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
-        standing = standings.get(request.digest)
-        if standing is None or standing.condition is Validity.UNWITNESSED:
+        validity = standings.get(request.digest)
+        if validity is None or validity.condition is Validity.UNWITNESSED:
             has_stopped = request.ending is EndReason.COMMITTED and request.action is Action.REVOKE
             return True, not has_stopped, not request.is_open, not request.action.releases
-        return False, list(_STATES).index(standing.condition), False, False
+        return False, list(_STATES).index(validity.condition), False, False
 
     return min(reversed(requests), key=rank)
 
 
 def _judge(
-    main: RequestRecord, case: CeremonyState, standing: ValidityResult | None, at: datetime
+    main: RequestRecord, ceremony_state: CeremonyState, validity: ValidityResult | None, at: datetime
 ) -> Verdict:
     state = ReleaseState.WAITING
     ends: datetime | None = main.commits_at or main.deadline
-    if standing is not None:
-        state, ends = _STATES[standing.condition], standing.until
+    if validity is not None:
+        state, ends = _STATES[validity.condition], validity.until
     elif main.ending is EndReason.COMMITTED:  # it stops a release whose entries were lost with a log
-        ends = case.ceremony.until
+        ends = ceremony_state.ceremony.until
         state = (
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
         )
     elif main.ending is not None:
         state, ends = _ABORTED.get(main.ending, ReleaseState.CANCELLED), None
-    marks = [each.finding.mark for each in main.findings]
+    marks = [shared.finding.mark for shared in main.findings]
     return Verdict(
         state=state,
-        condition=standing.condition if standing else None,
+        condition=validity.condition if validity else None,
         break_glass=main.action is Action.BREAK_GLASS,
         until=ends,
-        alarms=marks.count(Severity.ALARM),
+        alarms=marks.count(Severity.CRITICAL),
         warnings=marks.count(Severity.WARNING),
     )
 
@@ -212,13 +226,24 @@ def _steps_after(
     cases: Sequence[CeremonyState],
     state: LogState,
 ) -> Iterator[NextStep]:
-    for case in cases:
-        if case.is_committed and case.request.action is Action.BREAK_GLASS and not case.declarations(Report):
-            involved = {*case.request.requesters, *(each.decision.signer for each in case.ceremony.decisions)}
-            yield NextStep(who=_able(involved, state), do=PendingAction.REPORT, request=case.request.digest)
+    for ceremony_state in cases:
+        if (
+            ceremony_state.is_committed
+            and ceremony_state.request.action is Action.BREAK_GLASS
+            and not ceremony_state.declarations(Report)
+        ):
+            involved = {
+                *ceremony_state.request.requesters,
+                *(decision.decision.signer for decision in ceremony_state.ceremony.decisions),
+            }
+            yield NextStep(
+                who=_able(involved, state), do=PendingAction.REPORT, request=ceremony_state.request.digest
+            )
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
-    if rule and not any(each.is_open and each.action is Action.RELEASE for each in requests):
-        askers = _able((each.name for each in state.policy.signers if each.roles & rule.requesters), state)
+    if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
+        askers = _able(
+            (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
+        )
         if verdict.condition in _MENDED_BY_ASKING:
             yield NextStep(who=askers, do=PendingAction.ASK_AGAIN)
         elif verdict.break_glass and verdict.state in (
@@ -227,9 +252,9 @@ def _steps_after(
             ReleaseState.LAPSED,
         ):
             yield NextStep(who=askers, do=PendingAction.RATIFY)
-    for waiting in state.witnessing.commits:
+    for waiting in state.cosignatures.commits:
         if waiting.request == main.request.digest and verdict.state is ReleaseState.APPROVED:
-            absent = (each for each in waiting.witnesses if state.awaits_witness(each))
+            absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
             yield NextStep(
                 who=tuple(sorted(each.rpartition("/")[2] for each in absent)), do=PendingAction.WITNESS
             )
@@ -253,21 +278,29 @@ def _steps_after_policy_change(
     history: LogHistory,
     at: datetime,
 ) -> Iterator[NextStep]:
-    for request, case in zip(requests, cases, strict=True):
-        if is_resumable(case, cases, state, at=at):
-            if is_from_job(case):
+    for request, ceremony_state in zip(requests, cases, strict=True):
+        if is_resumable(ceremony_state, cases, state, at=at):
+            if is_from_job(ceremony_state):
                 yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
             else:
-                yield NextStep(who=(case.request.signer,), do=PendingAction.RESUME, request=request.digest)
-        elif names := who_can_renew(case, cases, request.awaits, state, history) if request.awaits else ():
+                yield NextStep(
+                    who=(ceremony_state.request.signer,), do=PendingAction.RESUME, request=request.digest
+                )
+        elif (
+            names := who_can_renew(ceremony_state, cases, request.awaits, state, history)
+            if request.awaits
+            else ()
+        ):
             yield NextStep(who=names, do=PendingAction.RENEW, request=request.digest)
 
 
 def _able(names: Iterable[str], state: LogState) -> tuple[str, ...]:
     """Return the persons among them who have an agent's key that is not blocked (D1)."""
     wanted = set(names)
-    persons = (each for each in state.policy.signers if each.name in wanted and not each.machine)
+    persons = (signer for signer in state.policy.signers if signer.name in wanted and not signer.machine)
     able = (
-        each for each in persons if any(not (key.is_passkey or key.id in state.blocked) for key in each.keys)
+        signer
+        for signer in persons
+        if any(not (key.is_passkey or key.id in state.blocked) for key in signer.keys)
     )
-    return tuple(sorted(each.name for each in able))
+    return tuple(sorted(signer.name for signer in able))

@@ -17,7 +17,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.pending_approvers import tally_of, whose_turn
 from quorumseal.rules.state import LogState
-from quorumseal.rules.termination import commits_at, find_ending, last_chance
+from quorumseal.rules.termination import commits_at, find_end_reason, last_chance
 
 
 class NamedDigest(Frozen):
@@ -106,7 +106,7 @@ class RequestRecord(Frozen):
 
     def as_found(self, shared: SharedFinding) -> SharedFinding:
         """A phone looks into no file: it signs that it was shown what others found."""
-        phones = {each.who for role in self.seats for each in role.signed if each.by_passkey}
+        phones = {approval.who for role in self.seats for approval in role.signed if approval.by_passkey}
         finders = tuple(name for name in shared.signed_by if name not in phones)
         return SharedFinding(finding=shared.finding, signed_by=finders or shared.signed_by)
 
@@ -127,17 +127,19 @@ def record_requests(
 ) -> Iterator[RequestRecord]:
     """Yield the record of each case.  ``void`` has the revoked keys that do not count for a committed one."""
     alike: dict[object, list[Decision]] = defaultdict(list)
-    for case in cases:
-        alike[_subject_of(case)] += (each.decision for each in case.ceremony.decisions)
+    for ceremony_state in cases:
+        alike[_subject_of(ceremony_state)] += (
+            decision.decision for decision in ceremony_state.ceremony.decisions
+        )
     findings = {subject: merge_findings(each, attached) for subject, each in alike.items()}
     broken_glass = False
-    for case in cases:
-        request, ceremony = case.request, case.ceremony
+    for ceremony_state in cases:
+        request, ceremony = ceremony_state.request, ceremony_state.ceremony
         # A coordinator that is gone has not written the ending.  Only a commit must be written to count.
-        due = None if case.ending else find_ending(case, state, history, at=at)
-        ending = case.ending or (None if due is EndReason.COMMITTED else due)
-        if ending is None:
-            tally, turns = tally_of(ceremony, state.blocked), whose_turn(case, state)
+        due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
+        end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
+        if end_reason is None:
+            tally, turns = tally_of(ceremony, state.blocked), whose_turn(ceremony_state, state)
         else:
             tally, turns = count(ceremony, ceremony.policy, void.get(request.digest, frozenset())), {}
         yield RequestRecord(
@@ -148,30 +150,32 @@ def record_requests(
             by_machine=request.on_behalf_of and request.signer,
             reason=attached.reason(request),
             files=tuple(
-                NamedDigest(name=each.name, digest=f"sha256:{each.digest.sha256.hex()}", uri=each.uri)
-                for each in request.artifacts
+                NamedDigest(
+                    name=subject.name, digest=f"sha256:{subject.digest.sha256.hex()}", uri=subject.uri
+                )
+                for subject in request.artifacts
             ),
             waivers=tuple(sorted(request.waivers)),
             lifts=tuple(sorted(request.lifts)),
             lasts=ceremony.rule.lasts if ceremony.rule else None,
-            is_open=ending is None,
-            asked_at=case.chain[0].entry.at,
-            ended_at=case.ended_at,
-            deadline=min(case.deadline, last_chance(ceremony)),
-            commits_at=None if ending else commits_at(case, state),
-            ending=ending,
-            is_interrupted=case.is_interrupted,
-            ended_by=_find_enders(case, tally, ending),
-            seats=_record_seats(case, tally, turns, attached),
-            findings=findings[_subject_of(case)],
+            is_open=end_reason is None,
+            asked_at=ceremony_state.chain[0].entry.at,
+            ended_at=ceremony_state.ended_at,
+            deadline=min(ceremony_state.deadline, last_chance(ceremony)),
+            commits_at=None if end_reason else commits_at(ceremony_state, state),
+            ending=end_reason,
+            is_interrupted=ceremony_state.is_interrupted,
+            ended_by=_find_enders(ceremony_state, tally, end_reason),
+            seats=_record_seats(ceremony_state, tally, turns, attached),
+            findings=findings[_subject_of(ceremony_state)],
         )
-        if case.is_committed and request.action.releases:
+        if ceremony_state.is_committed and request.action.releases:
             broken_glass = request.action is Action.BREAK_GLASS
 
 
-def _subject_of(case: CeremonyState) -> object:
-    request = case.request
-    return request.action.releases, frozenset(each.digest for each in request.artifacts)
+def _subject_of(ceremony_state: CeremonyState) -> object:
+    request = ceremony_state.request
+    return request.action.releases, frozenset(subject.digest for subject in request.artifacts)
 
 
 def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tuple[SharedFinding, ...]:
@@ -188,19 +192,25 @@ def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tu
     return tuple(SharedFinding(finding=each, signed_by=tuple(signers[each])) for each in worst_first)
 
 
-def _find_enders(case: CeremonyState, tally: Tally, ending: EndReason | None) -> tuple[str, ...]:
+def _find_enders(
+    ceremony_state: CeremonyState, tally: Tally, end_reason: EndReason | None
+) -> tuple[str, ...]:
     """Why a ceremony was aborted is the coordinator's word, so a name stands here only for a signature."""
-    if ending is EndReason.REJECTED:
-        noes = (each.decision for each in case.ceremony.decisions if isinstance(each.decision, Rejection))
-        return tally.vetoed_by or tuple(sorted({each.signer for each in noes}))
-    return tally.cancelled_by if ending is EndReason.CANCELLED else ()
+    if end_reason is EndReason.REJECTED:
+        noes = (
+            decision.decision
+            for decision in ceremony_state.ceremony.decisions
+            if isinstance(decision.decision, Rejection)
+        )
+        return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in noes}))
+    return tally.cancelled_by if end_reason is EndReason.CANCELLED else ()
 
 
 def _record_seats(
-    case: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
+    ceremony_state: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
 ) -> tuple[RoleRecord, ...]:
     approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
-    for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
+    for logged, signed in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False):
         if isinstance(signed.decision, Approval):
             approvals[signed.decision.signer].append((logged.entry.at, signed))
 
@@ -213,16 +223,18 @@ def _record_seats(
             by_passkey=name in tally.by_passkey,
             is_renewed=all(map(attached.renews, decisions)),
             at=approvals[name][-1][0],
-            despite=tuple(dict.fromkeys(code for each in decisions for code in attached.despite(each))),
+            despite=tuple(
+                dict.fromkeys(code for decision in decisions for code in attached.despite(decision))
+            ),
             wrote=next((reason for reason in reversed(reasons) if reason is not None), None),
         )
 
     return tuple(
         RoleRecord(
-            role=each.role,
-            needs=each.threshold,
-            signed=tuple(map(seated, each.signers)),
-            awaits=turns.get(each.role, ()),
+            role=role_tally.role,
+            needs=role_tally.threshold,
+            signed=tuple(map(seated, role_tally.signers)),
+            awaits=turns.get(role_tally.role, ()),
         )
-        for each in tally.seats
+        for role_tally in tally.seats
     )

@@ -7,7 +7,7 @@ from enum import StrEnum
 class Severity(StrEnum):
     """The six marks of findings, the worst first; and one for what is still to come."""
 
-    ALARM = "alarm"
+    CRITICAL = "alarm"
     """A proof failed, or something new runs by itself."""
     WARNING = "warning"
     UNKNOWN = "unknown"

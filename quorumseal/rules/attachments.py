@@ -41,10 +41,10 @@ class Attachment(JsonObject):
 
 def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -> None:
     """Refuse attachments that a statement does not name, or that are too large.  Any may be missing."""
-    sizes = {each.digest: len(each.data) for each in attachments}
+    sizes = {attachment.digest: len(attachment.data) for attachment in attachments}
     require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
     require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)
     notes = require_readable(request_notes(statement)) if isinstance(statement, Request) else None
-    evidence = {each.attachment for each in notes.evidence} - {notes.reason} if notes else set()
+    evidence = {evidence.attachment for evidence in notes.evidence} - {notes.reason} if notes else set()
     texts = (size for digest, size in sizes.items() if digest not in evidence)
     require(max(texts, default=0) <= MAX_TEXT_BYTES, "attachment.too_large", limit=MAX_TEXT_BYTES)

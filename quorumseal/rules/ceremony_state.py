@@ -108,8 +108,10 @@ class CeremonyState(Frozen):
     @property
     def objectors(self) -> set[str]:
         """Who rejected it.  A requester who cancels objects to nothing."""
-        decisions = (each.decision for each in self.ceremony.decisions)
-        return {each.signer for each in decisions if isinstance(each, Rejection)} - self.request.requesters
+        decisions = (decision.decision for decision in self.ceremony.decisions)
+        return {
+            decision.signer for decision in decisions if isinstance(decision, Rejection)
+        } - self.request.requesters
 
     @property
     def is_witnessed(self) -> bool:
@@ -121,12 +123,12 @@ class CeremonyState(Frozen):
         """The deadline with its extensions, or the signed expiry if the request's notes are unreadable."""
         if isinstance(self.notes, Unreadable):
             return self.request.expires
-        extended = (each.deadline for each in self.declarations(Extension))
+        extended = (extension.deadline for extension in self.declarations(Extension))
         return min(max([self.notes.deadline, *extended]), self.request.expires)
 
     def has_decision(self, digest: str) -> bool:
         """A decision counts only in its own ceremony, so no store need be asked."""
-        return any(each.decision.digest == digest for each in self.ceremony.decisions)
+        return any(decision.decision.digest == digest for decision in self.ceremony.decisions)
 
     def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
         return [each.declaration for each in self.declared if isinstance(each.declaration, kind)]
@@ -144,38 +146,48 @@ def load_case(history: LogHistory, request: str, *, before: int | None = None) -
     return reduce(_continue, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
 
 
-def resume_case(history: LogHistory, case: CeremonyState, position: int) -> CeremonyState:
+def resume_case(history: LogHistory, ceremony_state: CeremonyState, position: int) -> CeremonyState:
     """Return a case as it stands, from how it stood before a position."""
-    found = history.find(index_keys.ceremony(case.request.digest))
-    return reduce(_continue, (each for each in found if each.position >= position), case)
+    found = history.find(index_keys.ceremony(ceremony_state.request.digest))
+    return reduce(_continue, (stored for stored in found if stored.position >= position), ceremony_state)
 
 
-def _continue(case: CeremonyState, logged: StoredEntry) -> CeremonyState:
+def _continue(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
     entry = logged.entry
     match entry.type:
         case EntryType.STATEMENT:
-            return replace(case, ceremony=add_decision(case.ceremony, entry), chain=(*case.chain, logged))
+            return replace(
+                ceremony_state,
+                ceremony=add_decision(ceremony_state.ceremony, entry),
+                chain=(*ceremony_state.chain, logged),
+            )
         case EntryType.POLICY:
-            return replace(case, ending=EndReason.VOID, ended_at=entry.at)
+            return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
         case EntryType.NOTE if entry.ceremony is None:
-            seen = open_sighting(entry, case.ceremony.policy.log)
-            return replace(case, witnessed={**case.witnessed, seen.witness: seen.at})
+            seen = open_sighting(entry, ceremony_state.ceremony.policy.log)
+            return replace(ceremony_state, witnessed={**ceremony_state.witnessed, seen.witness: seen.at})
         case EntryType.NOTE:
             declaration = read_declaration(read_body(entry, Envelope).payload)
             assert not isinstance(declaration, KeyBlock)  # noqa: S101 - it has no ceremony's label
             return replace(
-                case, declared=(*case.declared, LoggedDeclaration(at=entry.at, declaration=declaration))
+                ceremony_state,
+                declared=(*ceremony_state.declared, LoggedDeclaration(at=entry.at, declaration=declaration)),
             )
         case _:
-            return replace(case, chain=(*case.chain, logged), ending=ending_of(entry), ended_at=entry.at)
+            return replace(
+                ceremony_state,
+                chain=(*ceremony_state.chain, logged),
+                ending=ending_of(entry),
+                ended_at=entry.at,
+            )
 
 
 def ending_of(entry: Entry) -> EndReason:
     """Return what a commit or an abort says.  Why it was aborted is only the coordinator's word."""
     if entry.type is EntryType.COMMIT:
         return EndReason.COMMITTED
-    aborts = (each for each in EndReason if each is not EndReason.COMMITTED)
-    return next((each for each in aborts if entry.body == {"ending": each}), EndReason.VOID)
+    aborts = (reason for reason in EndReason if reason is not EndReason.COMMITTED)
+    return next((abort for abort in aborts if entry.body == {"ending": abort}), EndReason.VOID)
 
 
 def cases_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
@@ -186,7 +198,7 @@ def cases_of(history: LogHistory, product: str, version: str) -> list[CeremonySt
 def labelled_cases(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
     """Return the cases of the requests or commits with a label, the oldest first."""
     found = history.find(label, newest=newest)
-    return [load_case(history, each.entry.ceremony or "") for each in found]
+    return [load_case(history, stored.entry.ceremony or "") for stored in found]
 
 
 def newest_releases(
@@ -195,6 +207,7 @@ def newest_releases(
     """Return position, product and version of releases, by their first request, the newest first."""
     found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
     requests = (
-        (each.position, read_payload(read_body(each.entry, Envelope).payload, Request)) for each in found
+        (stored.position, read_payload(read_body(stored.entry, Envelope).payload, Request))
+        for stored in found
     )
     return [(position, request.product, request.version) for position, request in requests]

@@ -38,7 +38,7 @@ class VerifiedCosignature(Frozen):
 def open_sighting(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]
-    witness = next((each for each in log.witnesses if names == [log.origin, each.name]), None)
+    witness = next((witness for witness in log.witnesses if names == [log.origin, witness.name]), None)
     key = load_note_key(witness.key) if witness else None
     if witness is None or key is None or log_key is None:
         raise QuorumsealError("cosignature.unlisted")
@@ -88,14 +88,14 @@ class CosignatureTracker(JsonObject):
     @property
     def witnessed_status(self) -> int:
         """Its position, or -1."""
-        return min((each.status for each in self.proving), default=-1)
+        return min((cosigned_status.status for cosigned_status in self.proving), default=-1)
 
     @property
     def is_waiting(self) -> bool:
         return bool(self.commits) or (self.last_status or -1) > self.witnessed_status
 
     def lacks_status(self, witness: str, position: int | None) -> bool:
-        own = (each.status for each in self.ahead if each.witness == witness)
+        own = (cosigned_status.status for cosigned_status in self.ahead if cosigned_status.witness == witness)
         return position is not None and position > max(own, default=self.witnessed_status)
 
     def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> "CosignatureTracker":
@@ -105,35 +105,49 @@ class CosignatureTracker(JsonObject):
             request=request.digest,
             until=min(request.expires, policy.expires) if request.action.releases else request.expires,
             missing=policy.log.threshold,
-            witnesses=frozenset(each.name for each in policy.log.witnesses),
+            witnesses=frozenset(witness.name for witness in policy.log.witnesses),
         )
-        return replace(self, commits=tuple(each for each in (*self.commits, commit) if at < each.until))
+        return replace(
+            self,
+            commits=tuple(
+                unwitnessed_commit
+                for unwitnessed_commit in (*self.commits, commit)
+                if at < unwitnessed_commit.until
+            ),
+        )
 
     def with_status(self, position: int, at: datetime) -> "CosignatureTracker":
-        commits = tuple(each for each in self.commits if at < each.until)
+        commits = tuple(commit for commit in self.commits if at < commit.until)
         return replace(self, commits=commits, last_status=position, last_status_at=at)
 
     def with_log(self, old: LogConfig, new: LogConfig) -> "CosignatureTracker":
         """A bundle is judged by its own policy, so only what both policies list can still help it."""
         if (old.origin, old.key) != (new.origin, new.key):
             return CosignatureTracker()
-        kept = {each.name for each in new.witnesses if each in old.witnesses}
-        commits = (replace(each, witnesses=each.witnesses & kept) for each in self.commits)
-        possible = tuple(each for each in commits if len(each.witnesses) >= each.missing)
+        kept = {witness.name for witness in new.witnesses if witness in old.witnesses}
+        commits = (replace(commit, witnesses=commit.witnesses & kept) for commit in self.commits)
+        possible = tuple(commit for commit in commits if len(commit.witnesses) >= commit.missing)
         return CosignatureTracker(commits=possible, proving=self.proving)
 
     def with_commits_seen(self, witness: str, seen: frozenset[str]) -> "CosignatureTracker":
         commits = (
-            replace(each, missing=each.missing - 1, witnesses=each.witnesses - {witness})
-            if each.request in seen
-            else each
-            for each in self.commits
+            replace(commit, missing=commit.missing - 1, witnesses=commit.witnesses - {witness})
+            if commit.request in seen
+            else commit
+            for commit in self.commits
         )
-        return replace(self, commits=tuple(each for each in commits if each.missing))
+        return replace(self, commits=tuple(commit for commit in commits if commit.missing))
 
     def with_status_seen(self, seen: CosignedStatus, threshold: int) -> "CosignatureTracker":
-        ahead = (*(each for each in self.ahead if each.witness != seen.witness), seen)
+        ahead = (
+            *(cosigned_status for cosigned_status in self.ahead if cosigned_status.witness != seen.witness),
+            seen,
+        )
         if len(ahead) < threshold:
             return replace(self, ahead=ahead)
-        witnessed = min(each.status for each in ahead)
-        return replace(self, ahead=tuple(each for each in ahead if each.status > witnessed), proving=ahead)
+        witnessed = min(cosigned_status.status for cosigned_status in ahead)
+        return replace(
+            self,
+            ahead=tuple(cosigned_status for cosigned_status in ahead if cosigned_status.status > witnessed),
+            proving=ahead,
+        )

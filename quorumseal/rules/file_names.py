@@ -27,8 +27,8 @@ _HIDES: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
 
 def check_artifact_names(artifacts: Sequence[Subject]) -> None:
     """An image lies in no directory, so its platforms may be named below it."""
-    check_names([each.name for each in artifacts if not each.uri])
-    for image in (each for each in artifacts if each.uri):
+    check_names([subject.name for subject in artifacts if not subject.uri])
+    for image in (subject for subject in artifacts if subject.uri):
         check_names([image.name])
 
 

@@ -45,7 +45,7 @@ def digest_text(artifact: Subject) -> str:
 
 def images_in(artifacts: Iterable[Subject]) -> tuple[RequestedImage, ...]:
     found: dict[str, list[Subject]] = {}
-    for artifact in sorted(artifacts, key=lambda each: each.name):  # an image, then its platforms
+    for artifact in sorted(artifacts, key=lambda subject: subject.name):  # an image, then its platforms
         if artifact.uri:
             found.setdefault(artifact.uri, []).append(artifact)
     return tuple(RequestedImage(uri=uri, subjects=tuple(subjects)) for uri, subjects in found.items())

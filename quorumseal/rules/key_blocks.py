@@ -46,26 +46,26 @@ class BlockVote(JsonObject):
 
 def keys_of(owner: str, policy: Policy, root: Root) -> frozenset[str]:
     """Return the ids of all that can be blocked: a signer's keys in policy and root, and their agents'."""
-    signers = (each for each in (*policy.signers, *root.signers) if each.name == owner)
-    return frozenset(key.id for each in signers for key in each.keys) | _agent_keys(owner, policy)
+    signers = (signer for signer in (*policy.signers, *root.signers) if signer.name == owner)
+    return frozenset(key.id for signer in signers for key in signer.keys) | _agent_keys(owner, policy)
 
 
 def listed_keys(policy: Policy, root: Root) -> frozenset[str]:
     """Return the ids of all keys that a policy, its settings or its root list."""
-    agents = (each.key for each in agent_keys_of(policy))
+    agents = (key.key for key in agent_keys_of(policy))
     return frozenset(key.id for key in (*policy.keys, *root.keys, *agents))
 
 
 def _agent_keys(owner: str, policy: Policy) -> frozenset[str]:
-    agents = (each.key for each in agent_keys_of(policy) if each.name == owner)
-    witnesses = (each.key for each in policy.log.witnesses if each.name.partition("/")[2] == owner)
+    agents = (key.key for key in agent_keys_of(policy) if key.name == owner)
+    witnesses = (witness.key for witness in policy.log.witnesses if witness.name.partition("/")[2] == owner)
     return frozenset(key.id for key in (*agents, *witnesses))
 
 
 def standing_votes(votes: Sequence[BlockVote], blocked: Set[str], *, at: datetime) -> tuple[BlockVote, ...]:
     """A blocked key's word counts only against its own owner."""
-    fresh = (each for each in votes if at < each.at + MAX_VOTE_TIME)
-    return tuple(each for each in fresh if each.key not in blocked or each.signer == each.owner)
+    fresh = (vote for vote in votes if at < vote.at + MAX_VOTE_TIME)
+    return tuple(vote for vote in fresh if vote.key not in blocked or vote.signer == vote.owner)
 
 
 def add_block(
@@ -84,16 +84,20 @@ def add_block(
     require(bool(block.keys) and block.keys <= keys_of(owner, policy, root), "block.keys", owner=owner)
     require(block.signer == owner or block.signer in policy.persons, "block.not_allowed", owner=owner)
     votes = standing_votes(votes, blocked, at=at)
-    said = {named for each in votes if each.key == key.id for named in each.keys}
+    said = {named for vote in votes if vote.key == key.id for named in vote.keys}
     require(not block.keys <= said, "block.repeated", owner=owner)
 
     vote = BlockVote(signer=block.signer, key=key.id, at=at, owner=owner, keys=block.keys)
-    persons = [each for each in (*votes, vote) if each.owner == owner and each.signer in policy.persons]
-    against = {named: {each.signer for each in persons if named in each.keys} for named in block.keys}
+    persons = [
+        block_vote
+        for block_vote in (*votes, vote)
+        if block_vote.owner == owner and block_vote.signer in policy.persons
+    ]
+    against = {named: {vote.signer for vote in persons if named in vote.keys} for named in block.keys}
     blocked = {*blocked, *(named for named, names in against.items() if len(names) >= MIN_BLOCKERS)}
     if block.signer == owner:
         blocked |= block.keys & {key.id}
-        own = (listed for each in policy.signers if each.name == owner for listed in each.keys)
+        own = (listed for signer in policy.signers if signer.name == owner for listed in signer.keys)
         if all(each.id in blocked or each.is_passkey for each in own):
             blocked |= block.keys & _agent_keys(owner, policy)
     # An invitation enrolls keys in the owner's name, so no thief may get one by their word alone.
@@ -105,5 +109,5 @@ def add_block(
 def all_blocks(history: LogHistory) -> list[tuple[StoredEntry, KeyBlock]]:
     """Return every block that counted, also as a first word; the oldest first."""
     found = history.find(index_keys.BLOCKS)
-    said = ((each, read_declaration(read_body(each.entry, Envelope).payload)) for each in found)
+    said = ((stored, read_declaration(read_body(stored.entry, Envelope).payload)) for stored in found)
     return [(logged, block) for logged, block in said if isinstance(block, KeyBlock)]

@@ -63,5 +63,5 @@ class MemoryStore:
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
         found = self._labelled.get(label, [])
-        end = len(found) if before is None else bisect_left(found, before, key=lambda each: each.position)
+        end = len(found) if before is None else bisect_left(found, before, key=lambda stored: stored.position)
         return found[0 if newest is None else max(0, end - newest) : end]

@@ -26,50 +26,57 @@ def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     tally = count(_without(ceremony, blocked), policy, blocked)
     if not blocked:
         return tally
-    able = {each.name for each in policy.signers if _approving_keys(each, ceremony, blocked)}
+    able = {signer.name for signer in policy.signers if _approving_keys(signer, ceremony, blocked)}
     seats = (
-        replace(each, awaited=tuple(name for name in each.awaited if name in able)) for each in tally.seats
+        replace(role_tally, awaited=tuple(name for name in role_tally.awaited if name in able))
+        for role_tally in tally.seats
     )
     return replace(tally, seats=tuple(seats))
 
 
-def whose_turn(case: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
+def whose_turn(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     """Return who is invited now, for each role of the quorum.  Only a plain release goes by turns."""
-    seats = tally_of(case.ceremony, state.blocked).seats
-    awaited = {each.role: () if case.ending else each.awaited for each in seats}
-    if case.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
+    seats = tally_of(ceremony_state.ceremony, state.blocked).seats
+    awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
+    if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
         return awaited  # Turns only delay invitations, so inviting everybody at once grants nothing.
     turns = state.settings.turns
-    short = {each.role for each in seats if each.awaited and len(each.signers) < each.threshold}
+    short = {
+        role_tally.role
+        for role_tally in seats
+        if role_tally.awaited and len(role_tally.signers) < role_tally.threshold
+    }
     first = next((index for index, role in enumerate(turns) if role in short), len(turns))
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
 
 
-def who_is_asked(case: CeremonyState, state: LogState) -> frozenset[str]:
+def who_is_asked(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
     """Return whom to call upon now.  Who has only a passkey waits until agents have looked (C6).
 
     Unless it is no agent's turn: roles that put a phone first would wait for ever.
     """
-    policy, rule = case.ceremony.policy, case.ceremony.rule
-    invited = frozenset(name for names in whose_turn(case, state).values() for name in names)
+    policy, rule = ceremony_state.ceremony.policy, ceremony_state.ceremony.rule
+    invited = frozenset(name for names in whose_turn(ceremony_state, state).values() for name in names)
     with_agents = invited & {
-        each.name for each in policy.signers for key in each.keys if _is_own_key(key, state.blocked)
+        signer.name for signer in policy.signers for key in signer.keys if _is_own_key(key, state.blocked)
     }
     looked = policy.persons & {
-        each.decision.signer
-        for each in case.ceremony.decisions
-        if isinstance(each.decision, Approval) and _is_own_key(each.key, state.blocked)
+        decision.decision.signer
+        for decision in ceremony_state.ceremony.decisions
+        if isinstance(decision.decision, Approval) and _is_own_key(decision.key, state.blocked)
     }
     is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
     have_looked = len(looked) >= (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS)
     return invited if have_looked or not with_agents else with_agents
 
 
-def find_passkey_link(name: str, case: CeremonyState, state: LogState) -> str | None:
+def find_passkey_link(name: str, ceremony_state: CeremonyState, state: LogState) -> str | None:
     """Return where somebody with a passkey decides.  Whoever has this link can read the findings."""
-    keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+    keys = (
+        key for signer in ceremony_state.ceremony.policy.signers if signer.name == name for key in signer.keys
+    )
     page = next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
-    return page and f"{page}/#{case.request.digest.removeprefix('sha256:')}/{name}"
+    return page and f"{page}/#{ceremony_state.request.digest.removeprefix('sha256:')}/{name}"
 
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
@@ -77,17 +84,17 @@ def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
     rule = ceremony.rule
     spoken = {
         *ceremony.request.requesters,
-        *(each.decision.signer for each in _without(ceremony, blocked).decisions),
+        *(decision.decision.signer for decision in _without(ceremony, blocked).decisions),
     }
-    holders = (each for each in ceremony.policy.signers if rule and each.roles & rule.veto)
-    able = (each.name for each in holders if any(key.id not in blocked for key in each.keys))
+    holders = (signer for signer in ceremony.policy.signers if rule and signer.roles & rule.veto)
+    able = (signer.name for signer in holders if any(key.id not in blocked for key in signer.keys))
     return tuple(sorted(set(able) - spoken))
 
 
 def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     """Count as if everybody approved who can, in all their roles and with all checks."""
     request, rule = ceremony.request, ceremony.rule
-    checks = frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks)
+    checks = frozenset(check for requirement in (rule.quorum if rule else ()) for check in requirement.checks)
     hoped = (
         SignedDecision(
             decision=Approval(
@@ -117,8 +124,8 @@ def _is_own_key(key: Key, blocked: Set[str]) -> bool:
 def _without(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
     """A rejection is final, whoever has the key now."""
     kept = (
-        each
-        for each in ceremony.decisions
-        if not (isinstance(each.decision, Approval) and each.key.id in blocked)
+        decision
+        for decision in ceremony.decisions
+        if not (isinstance(decision.decision, Approval) and decision.key.id in blocked)
     )
     return replace(ceremony, decisions=tuple(kept)) if blocked else ceremony

@@ -60,14 +60,14 @@ def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
 
 def all_policies(history: LogHistory) -> list[LoggedPolicy]:
     """Return them with the oldest first."""
-    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(index_keys.POLICIES)]
+    return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.POLICIES)]
 
 
 def all_logs(history: LogHistory) -> list[LoggedPolicy]:
     """Return the first entry of each log, the oldest first."""
-    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(index_keys.LOGS)]
+    return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.LOGS)]
 
 
 def find_first_position(history: LogHistory, origin: str) -> int | None:
     """Return where the log with this origin begins."""
-    return next((each.position for each in history.find(index_keys.origin(origin))), None)
+    return next((stored.position for stored in history.find(index_keys.origin(origin))), None)

@@ -15,7 +15,7 @@ from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, RecentCeremony, Status
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, load_case
 from quorumseal.rules.cosignatures import open_sighting
@@ -30,14 +30,20 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """From the position of a log's first entry, an index and a size to the path of inclusion."""
 
 
-def make_bundle(case: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
+def make_bundle(ceremony_state: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
     """Return the bundle of a witnessed case."""
-    require(case.is_witnessed, "release.unwitnessed", release=case.release)
-    policy = case.ceremony.policy
+    require(ceremony_state.is_witnessed, "release.unwitnessed", release=ceremony_state.release)
+    policy = ceremony_state.ceremony.policy
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
-        entries=tuple(each.entry for each in case.chain),
-        proofs=_prove(case.chain[-1], _cosignatures_of(case.chain[-1], history), policy.log, history, prove),
+        entries=tuple(stored.entry for stored in ceremony_state.chain),
+        proofs=_prove(
+            ceremony_state.chain[-1],
+            _cosignatures_of(ceremony_state.chain[-1], history),
+            policy.log,
+            history,
+            prove,
+        ),
     )
 
 
@@ -64,12 +70,14 @@ def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
 
 def changes_publication(before: LogState, after: LogState) -> bool:
     """Decisions do not, nor does a release before its witnesses; a revocation is published at once (S3)."""
-    old, new = before.witnessing, after.witnessing
+    old, new = before.cosignatures, after.cosignatures
     if before.policy.digest != after.policy.digest or old.proving != new.proving:
         return True
     kept, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
-    cases = (before.open.get(each.request) for each in added)
-    return kept != old.commits or not all(case and case.request.action.releases for case in cases)
+    cases = (before.open_ceremonies.get(commit.request) for commit in added)
+    return kept != old.commits or not all(
+        ceremony_state and ceremony_state.request.action.releases for ceremony_state in cases
+    )
 
 
 def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
@@ -79,13 +87,13 @@ def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEnt
     while found.position > commit.position:
         later.append(found)
         (found,) = history.find(label, newest=1, before=found.position)
-    return [each for each in reversed(later) if each.entry.ceremony is None]
+    return [stored for stored in reversed(later) if stored.entry.ceremony is None]
 
 
-def bundle_name(case: CeremonyState) -> str:
+def bundle_name(ceremony_state: CeremonyState) -> str:
     """Return the name under which ``verify`` finds it.  A later release of the version takes its place."""
-    action = case.request.action
-    return f"{case.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
+    action = ceremony_state.request.action
+    return f"{ceremony_state.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
 
 
 def make_status(
@@ -94,10 +102,13 @@ def make_status(
     """Return the newest status that witnesses have seen, for the log's present key to sign."""
     if (logged := find_witnessed_status(state, history)) is None:
         return None
-    notes = (_entry_at(history, index_keys.COSIGNATURES, each.note) for each in state.witnessing.proving)
+    notes = (
+        _entry_at(history, index_keys.COSIGNATURES, cosigned_status.note)
+        for cosigned_status in state.cosignatures.proving
+    )
     adopted = load_policy(history, logged.entry.policy)
     status = Status(
-        signed_at=cut_to_milliseconds(max(at, state.ledger.at)),
+        signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
         outcomes=outcomes_of(state, history, before=logged.position),
         entry=logged.entry,
         proofs=_prove(logged, notes, adopted.policy.log, history, prove),
@@ -111,13 +122,16 @@ def _recent(
 ) -> Iterator[RecentCeremony]:
     """S3.  Yield the revocations and running holds after a status entry, which its policy can judge."""
     room = MAX_RECENT_BYTES
-    for each in history.find(index_keys.revocations(), before=state.size):
-        if each.position > status.position and each.entry.policy == status.entry.policy:
-            case = load_case(history, each.entry.ceremony or "")
-            size, until = sum(len(logged.entry.data) for logged in case.chain), case.ceremony.until
+    for stored in history.find(index_keys.revocations(), before=state.size):
+        if stored.position > status.position and stored.entry.policy == status.entry.policy:
+            ceremony_state = load_case(history, stored.entry.ceremony or "")
+            size, until = (
+                sum(len(logged.entry.data) for logged in ceremony_state.chain),
+                ceremony_state.ceremony.until,
+            )
             if size <= room and (until is None or at < until):
                 room -= size
-                yield RecentCeremony(entries=tuple(logged.entry for logged in case.chain))
+                yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
 
 
 def _prove(
@@ -125,12 +139,14 @@ def _prove(
 ) -> tuple[InclusionProof, ...]:
     first = find_first_position(history, log.origin) or 0
     index = logged.position - first
-    sightings = (open_sighting(each.entry, log) for each in notes)
+    sightings = (open_sighting(stored.entry, log) for stored in notes)
     return tuple(
         InclusionProof(
-            index=index, inclusion=tuple(prove(first, index, each.checkpoint.size)), checkpoint=each.note
+            index=index,
+            inclusion=tuple(prove(first, index, cosignature.checkpoint.size)),
+            checkpoint=cosignature.note,
         )
-        for each in sightings
+        for cosignature in sightings
     )
 
 

@@ -45,26 +45,32 @@ class Backlog(Frozen):
 def find_backlog(state: LogState, history: LogHistory, *, at: datetime) -> Backlog:
     """Return the requests that can be resumed and the approvals that can be renewed."""
     backlog = Backlog(to_resume=defaultdict(list), to_rerun=defaultdict(list), to_renew=defaultdict(list))
-    for case, can_resume in find_interrupted(state, history, at=at):
-        if can_resume and is_from_job(case):
-            backlog.to_rerun[case.request.on_behalf_of or case.request.signer].append(case)
+    for ceremony_state, can_resume in find_interrupted(state, history, at=at):
+        if can_resume and is_from_job(ceremony_state):
+            backlog.to_rerun[ceremony_state.request.on_behalf_of or ceremony_state.request.signer].append(
+                ceremony_state
+            )
         elif can_resume:
-            backlog.to_resume[case.request.signer].append(case)
+            backlog.to_resume[ceremony_state.request.signer].append(ceremony_state)
     releases = {interruption.release for interruption in state.interrupted}
-    for case in state.open.values():
-        if case.release in releases:
-            invited = [name for names in whose_turn(case, state).values() for name in names]
+    for ceremony_state in state.open_ceremonies.values():
+        if ceremony_state.release in releases:
+            invited = [name for names in whose_turn(ceremony_state, state).values() for name in names]
             for name in who_can_renew(
-                case, cases_of(history, case.request.product, case.request.version), invited, state, history
+                ceremony_state,
+                cases_of(history, ceremony_state.request.product, ceremony_state.request.version),
+                invited,
+                state,
+                history,
             ):
-                backlog.to_renew[name].append(case)
+                backlog.to_renew[name].append(ceremony_state)
     return backlog
 
 
-def draft_resumed_request(case: CeremonyState, policy: str, *, at: datetime) -> Request:
+def draft_resumed_request(ceremony_state: CeremonyState, policy: str, *, at: datetime) -> Request:
     """Return an interrupted request with a new policy and date, and with its deadline as last extended."""
-    notes = replace(require_readable(case.notes), deadline=case.deadline, supersedes=None)
-    return replace(case.request, policy=policy, signed_at=at, notes=notes.to_json())
+    notes = replace(require_readable(ceremony_state.notes), deadline=ceremony_state.deadline, supersedes=None)
+    return replace(ceremony_state.request, policy=policy, signed_at=at, notes=notes.to_json())
 
 
 def find_interrupted(
@@ -77,58 +83,62 @@ def find_interrupted(
     found = []
     for interruption in state.interrupted:
         if at < interruption.deadline:
-            case = load_case(history, interruption.request)
-            cases = cases_of(history, case.request.product, case.request.version)
-            if is_latest_attempt(case, cases):
-                found.append((case, is_resumable(case, cases, state, at=at)))
+            ceremony_state = load_case(history, interruption.request)
+            cases = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
+            if is_latest_attempt(ceremony_state, cases):
+                found.append((ceremony_state, is_resumable(ceremony_state, cases, state, at=at)))
     return found
 
 
-def is_latest_attempt(case: CeremonyState, cases: Sequence[CeremonyState]) -> bool:
+def is_latest_attempt(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> bool:
     """Return whether the requester has not asked for the same action on this version since."""
-    return _attempts(case, cases)[-1].request == case.request
+    return _attempts(ceremony_state, cases)[-1].request == ceremony_state.request
 
 
 def is_resumable(
-    case: CeremonyState, cases: Sequence[CeremonyState], state: LogState, *, at: datetime
+    ceremony_state: CeremonyState, cases: Sequence[CeremonyState], state: LogState, *, at: datetime
 ) -> bool:
     """Return whether a request can be resumed now. ``cases`` are all cases of its version."""
-    signers = (signer for signer in state.policy.signers if signer.name == case.request.signer)
-    key = case.ceremony.request_key
+    signers = (signer for signer in state.policy.signers if signer.name == ceremony_state.request.signer)
+    key = ceremony_state.ceremony.request_key
     return (
-        _may_be_repeated(case)
-        and at < case.deadline
+        _may_be_repeated(ceremony_state)
+        and at < ceremony_state.deadline
         and key.id not in state.blocked
         and any(key in signer.keys for signer in signers)
-        and is_latest_attempt(case, cases)
-        and any(other.request == case.request for other in _since_last_ending(cases))
+        and is_latest_attempt(ceremony_state, cases)
+        and any(other.request == ceremony_state.request for other in _since_last_ending(cases))
     )
 
 
-def is_from_job(case: CeremonyState) -> bool:
+def is_from_job(ceremony_state: CeremonyState) -> bool:
     """Return whether the coordinator signed a request for a CI job, and therefore resumes it by itself."""
-    settings = settings_of(case.ceremony.policy)
-    return isinstance(settings, PolicySettings) and case.request.signer in settings.job_machines
+    settings = settings_of(ceremony_state.ceremony.policy)
+    return isinstance(settings, PolicySettings) and ceremony_state.request.signer in settings.job_machines
 
 
-def find_predecessors(case: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
+def find_predecessors(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the unbroken sequence of interrupted requests that a request resumes, the oldest first."""
-    attempts = _attempts(case, _since_last_ending(cases))
-    if not attempts or attempts.pop().request != case.request:
+    attempts = _attempts(ceremony_state, _since_last_ending(cases))
+    if not attempts or attempts.pop().request != ceremony_state.request:
         return []
-    sequence = [case]
+    sequence = [ceremony_state]
     while attempts and _resumes(sequence[0], attempts[-1]):
         sequence.insert(0, attempts.pop())
     return sequence[:-1]
 
 
-def first_requested_at(case: CeremonyState, cases: Sequence[CeremonyState]) -> datetime:
+def first_requested_at(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> datetime:
     """Return when the log first took a request, which is when a CI job's token must have been valid."""
-    return [*find_predecessors(case, cases), case][0].chain[0].entry.at
+    return [*find_predecessors(ceremony_state, cases), ceremony_state][0].chain[0].entry.at
 
 
 def find_original_approval(
-    case: CeremonyState, cases: Sequence[CeremonyState], key: Key, state: LogState, history: LogHistory
+    ceremony_state: CeremonyState,
+    cases: Sequence[CeremonyState],
+    key: Key,
+    state: LogState,
+    history: LogHistory,
 ) -> Approval:
     """Return the reviewed approval that a key may renew for an open request, with the roles that it held.
 
@@ -136,11 +146,11 @@ def find_original_approval(
         QuorumsealError: ``decision.renewal``, with a ``cause``, if the key has no such approval.
     """
     require(
-        not any(other.has_rejection for other in _attempts(case, _since_last_ending(cases))),
+        not any(other.has_rejection for other in _attempts(ceremony_state, _since_last_ending(cases))),
         "decision.renewal",
         cause="rejected",
     )
-    predecessors, product = find_predecessors(case, cases), case.request.product
+    predecessors, product = find_predecessors(ceremony_state, cases), ceremony_state.request.product
     require(bool(predecessors), "decision.renewal", cause="request")
     for earlier in reversed(predecessors):
         for signed in reversed(earlier.ceremony.decisions):
@@ -148,26 +158,32 @@ def find_original_approval(
             is_reviewed = isinstance(notes, DecisionNotes) and notes.renews is None
             if isinstance(approval, Approval) and signed.key == key and not key.is_passkey and is_reviewed:
                 # The approver's agent compared the provenance with the source that the earlier policy named.
-                old, new = earlier.ceremony.policy, case.ceremony.policy
+                old, new = earlier.ceremony.policy, ceremony_state.ceremony.policy
                 has_same_source = require_settings(old).source_of(product) == require_settings(new).source_of(
                     product
                 )
                 require(has_same_source, "decision.renewal", cause="source")
-                is_discredited = case.request.action.releases and _has_lost_release(earlier, state, history)
+                is_discredited = ceremony_state.request.action.releases and _has_lost_release(
+                    earlier, state, history
+                )
                 require(not is_discredited, "decision.renewal", cause="baseline")
                 return replace(approval, roles=approval.roles & old.roles_held(approval.signer, key))
     raise QuorumsealError("decision.renewal", cause="key")
 
 
 def check_renewal(
-    approval: Approval, key: Key, case: CeremonyState, state: LogState, history: LogHistory
+    approval: Approval, key: Key, ceremony_state: CeremonyState, state: LogState, history: LogHistory
 ) -> None:
     """Refuse an approval that claims to be a renewal but is not one, or that says more than its original."""
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
         return
     original = find_original_approval(
-        case, cases_of(history, case.request.product, case.request.version), key, state, history
+        ceremony_state,
+        cases_of(history, ceremony_state.request.product, ceremony_state.request.version),
+        key,
+        state,
+        history,
     )
     require(
         notes == replace(require_readable(decision_notes(original)), renews=original.digest)
@@ -179,7 +195,7 @@ def check_renewal(
 
 
 def who_can_renew(
-    case: CeremonyState,
+    ceremony_state: CeremonyState,
     cases: Sequence[CeremonyState],
     names: Sequence[str],
     state: LogState,
@@ -187,12 +203,12 @@ def who_can_renew(
 ) -> tuple[str, ...]:
     """Return those of the named people who have an approval that they can renew for an open request."""
     able = set()
-    for earlier in find_predecessors(case, cases):
+    for earlier in find_predecessors(ceremony_state, cases):
         for signed in earlier.ceremony.decisions:
             name, key = signed.decision.signer, signed.key
             if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
                 with suppress(QuorumsealError):
-                    find_original_approval(case, cases, key, state, history)
+                    find_original_approval(ceremony_state, cases, key, state, history)
                     able.add(name)
     return tuple(sorted(able & state.policy.persons))
 
@@ -218,11 +234,13 @@ def _has_lost_release(reviewed: CeremonyState, state: LogState, history: LogHist
     return False
 
 
-def _may_be_repeated(case: CeremonyState) -> bool:
+def _may_be_repeated(ceremony_state: CeremonyState) -> bool:
     """A break-glass release or a hold lasts from its request's date, so a repetition would prolong it."""
-    is_readable = isinstance(case.notes, RequestNotes)
+    is_readable = isinstance(ceremony_state.notes, RequestNotes)
     return (
-        case.is_interrupted and is_readable and not (case.request.action.is_temporary or case.has_rejection)
+        ceremony_state.is_interrupted
+        and is_readable
+        and not (ceremony_state.request.action.is_temporary or ceremony_state.has_rejection)
     )
 
 
@@ -237,14 +255,18 @@ def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
 
 def _since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
     """Any ending other than an interruption uses up all approvals of the version's earlier requests."""
-    ended = (index for index, case in enumerate(cases) if case.ending and not case.is_interrupted)
+    ended = (
+        index
+        for index, ceremony_state in enumerate(cases)
+        if ceremony_state.ending and not ceremony_state.is_interrupted
+    )
     return cases[max(ended, default=-1) + 1 :]
 
 
-def _attempts(case: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
+def _attempts(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the cases in which the same requester asks for the same action."""
 
     def purpose(request: Request) -> object:
         return request.signer, request.on_behalf_of, request.action
 
-    return [other for other in cases if purpose(other.request) == purpose(case.request)]
+    return [other for other in cases if purpose(other.request) == purpose(ceremony_state.request)]

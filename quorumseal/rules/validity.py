@@ -49,63 +49,72 @@ class ValidityResult(Frozen):
     """The ids of the revoked keys that do not count for it."""
 
 
-def standing_of(case: CeremonyState, state: LogState, history: LogHistory, *, at: datetime) -> ValidityResult:
+def standing_of(
+    ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
+) -> ValidityResult:
     """Judge a committed release or break-glass as V3 to V7 do."""
-    ceremony, policy, listed = case.ceremony, state.policy, is_listed(case, state.inherited)
-    applying = applying_to(case.request, revocations_of(state, history, case.request.product), at=at)
-    ends = [each.revocation.until for each in applying if each.revocation]
-    void = find_void_keys(case, policy.revoked_keys, state, history)
+    ceremony, policy, listed = (
+        ceremony_state.ceremony,
+        state.policy,
+        is_listed(ceremony_state, state.inherited),
+    )
+    applying = applying_to(
+        ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
+    )
+    ends = [outcome.revocation.until for outcome in applying if outcome.revocation]
+    void = find_void_keys(ceremony_state, policy.revoked_keys, state, history)
     is_awaited = any(
-        each.request == case.request.digest and at < each.until for each in state.witnessing.commits
+        commit.request == ceremony_state.request.digest and at < commit.until
+        for commit in state.cosignatures.commits
     )
     holds = {
         Validity.REVOKED: None in ends,
         Validity.UNLISTED: not listed,
-        Validity.REVOKED_KEY: needs_any_of(case, void),
-        Validity.UNWITNESSED: not (case.is_witnessed or is_awaited),
+        Validity.REVOKED_KEY: needs_any_of(ceremony_state, void),
+        Validity.UNWITNESSED: not (ceremony_state.is_witnessed or is_awaited),
         Validity.LAPSED: ceremony.until is not None
         and not (at < ceremony.until and count(ceremony, policy).is_approved),
         Validity.HELD: bool(ends),
-        Validity.AWAITS_WITNESS: not case.is_witnessed,
+        Validity.AWAITS_WITNESS: not ceremony_state.is_witnessed,
         Validity.PROVISIONAL: ceremony.until is not None,
         Validity.GOOD: True,
     }
-    condition = next(each for each in Validity if holds[each])
+    condition = next(validity for validity in Validity if holds[validity])
     until = max(filter(None, ends)) if condition is Validity.HELD else ceremony.until
     return ValidityResult(condition=condition, until=until, revocations=applying, void_keys=void)
 
 
 def find_void_keys(
-    case: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
+    ceremony_state: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
 ) -> frozenset[str]:
     """Return the ids of those revoked keys that do not count for a commit."""
-    if not is_listed(case, state.inherited):
+    if not is_listed(ceremony_state, state.inherited):
         return frozenset()
     return frozenset(
-        key.id for key in revoked if not lies_within(case, key.good_until, state.inherited, history)
+        key.id for key in revoked if not lies_within(ceremony_state, key.good_until, state.inherited, history)
     )
 
 
-def needs_any_of(case: CeremonyState, keys: frozenset[str]) -> bool:
+def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
     """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
-    ceremony, log = case.ceremony, case.ceremony.policy.log
+    ceremony, log = ceremony_state.ceremony, ceremony_state.ceremony.policy.log
     witnesses = sum(
-        witness.name in case.witnessed and witness.key.id not in keys for witness in log.witnesses
+        witness.name in ceremony_state.witnessed and witness.key.id not in keys for witness in log.witnesses
     )
     return bool(keys) and (
         not count(ceremony, ceremony.policy, keys).is_approved
-        or (case.is_witnessed and witnesses < log.threshold)
+        or (ceremony_state.is_witnessed and witnesses < log.threshold)
     )
 
 
 def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetime) -> tuple[Outcome, ...]:
     """V6.  Return the revocations and running holds of a request's version or bytes that it does not lift."""
-    hashes = {each.digest.sha256 for each in request.artifacts}
+    hashes = {subject.digest.sha256 for subject in request.artifacts}
     return tuple(
-        each
-        for each in revocations
-        if each.commit not in request.lifts
-        and (about := each.revocation) is not None
+        outcome
+        for outcome in revocations
+        if outcome.commit not in request.lifts
+        and (about := outcome.revocation) is not None
         and about.holds_at(at)
         and about.product == request.product
         and (about.version == request.version or about.artifacts & hashes)
@@ -121,9 +130,9 @@ def open_whole_release(
     allow_break_glass: bool = False,
 ) -> Commit:
     """V, for whoever vouches for all artifacts of a release without having them."""
-    question = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
-    commit = verify(bundle, trust, question, status=status, at=at).commit
+    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
+    commit = verify(bundle, trust, inputs, status=status, at=at).commit
     if status is not None:
         request = commit.ceremony.request
-        check_not_revoked(request, {each.digest.sha256 for each in request.artifacts}, status, at)
+        check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, status, at)
     return commit

@@ -9,7 +9,7 @@ from io import FileIO
 from typing import BinaryIO, Final
 
 from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 # Windows lacks the first two, and only Windows has the third.
 _NO_WAITING: Final[int] = getattr(os, "O_NONBLOCK", 0)
@@ -47,14 +47,16 @@ def reading(path: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        reason = f"{as_word(path)} cannot be read: {error.strerror}"
+        reason = f"{shell_quote(path)} cannot be read: {error.strerror}"
         raise UserFacingError(
             "usage.file", reason, "Check the name, and the directory that you are in."
         ) from None
 
 
 def not_plain(path: str) -> UserFacingError:
-    return UserFacingError("usage.file", f"{as_word(path)} is not a plain file", "Put the file itself there.")
+    return UserFacingError(
+        "usage.file", f"{shell_quote(path)} is not a plain file", "Put the file itself there."
+    )
 
 
 def replace_file(path: str, data: bytes) -> None:
@@ -68,7 +70,7 @@ def replace_file(path: str, data: bytes) -> None:
         file.write(data)
 
 
-def creating_file(path: str, *, replace: bool) -> AbstractContextManager[BinaryIO]:
+def write_private_file(path: str, *, replace: bool) -> AbstractContextManager[BinaryIO]:
     """Write a file that only its owner can read."""
     return _drafting(path, os.replace if replace else os.link, mode=0o600)
 
@@ -108,7 +110,7 @@ def _writing(path: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        reason = f"{as_word(path)} cannot be written: {error.strerror}"
+        reason = f"{shell_quote(path)} cannot be written: {error.strerror}"
         raise UserFacingError("usage.file", reason, "Check that you may write in its directory.") from None
 
 

@@ -106,7 +106,7 @@ class HttpClient(Frozen):
     def call(
         self,
         method: str,
-        address: HttpUrl,
+        url: HttpUrl,
         headers: Mapping[str, str],
         body: bytes | None = None,
         *,
@@ -114,19 +114,19 @@ class HttpClient(Frozen):
     ) -> HttpResponse:
         """Return the answer, whatever its status, with a body of at most ``max_bytes``."""
         found = bytearray()
-        with self.open(method, address, headers, body) as (answer, pieces):
+        with self.open(method, url, headers, body) as (response, pieces):
             for piece in pieces if max_bytes else ():
                 found += piece
                 if len(found) > max_bytes:
                     raise HttpRequestError(f"it sends more than {max_bytes:,} bytes")
-        return replace(answer, body=bytes(found))
+        return replace(response, body=bytes(found))
 
     @contextmanager
     def open(
-        self, method: str, address: HttpUrl, headers: Mapping[str, str], body: bytes | None = None
+        self, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None = None
     ) -> Iterator[tuple[HttpResponse, Iterator[bytes]]]:
         """Call, and yield the answer without its body, and the pieces of the body."""
-        end, connection = time.monotonic() + self.seconds, HTTPConnection(address.host, address.port)
+        end, connection = time.monotonic() + self.seconds, HTTPConnection(url.host, url.port)
 
         def pieces(response: HTTPResponse) -> Iterator[bytes]:
             nonlocal end
@@ -138,19 +138,19 @@ class HttpClient(Frozen):
                 if response.length or time.monotonic() >= end:
                     raise HttpRequestError("it sends half an answer")
 
-        if proxy := _find_proxy(address):
-            self._check_behind_proxy(address)
+        if proxy := _find_proxy(url):
+            self._check_behind_proxy(url)
         client = replace(self, check_address=None) if proxy else self  # a proxy is often on this machine
-        to = proxy or address
+        to = proxy or url
         with client.open_socket(to.host, to.port, lambda: end) as connected, closing(connection):
             with _explaining_failure(lambda: end):
                 connection.sock = connected
                 if proxy:
-                    _tunnel(connected, address, proxy)
-                if address.secure:
+                    _tunnel(connected, url, proxy)
+                if url.secure:
                     tls = self.tls or tls_context(None)
-                    connection.sock = tls.wrap_socket(connected, server_hostname=address.host)
-                response = _ask(connection, method, address, headers, body)
+                    connection.sock = tls.wrap_socket(connected, server_hostname=url.host)
+                response = _ask(connection, method, url, headers, body)
                 if time.monotonic() >= end:  # the library takes a head that was cut off for a whole one
                     response.close()
                     raise TimeoutError
@@ -204,13 +204,13 @@ class HttpClient(Frozen):
                 reason = failure_text(error)
         raise HttpRequestError(reason)
 
-    def _check_behind_proxy(self, address: HttpUrl) -> None:
+    def _check_behind_proxy(self, url: HttpUrl) -> None:
         """Check what this machine can tell of a host.  Perhaps only the proxy knows its name."""
         if self.check_address is None:
             return
-        is_local = address.host.lower().rstrip(".").rpartition(".")[2] == "localhost"
+        is_local = url.host.lower().rstrip(".").rpartition(".")[2] == "localhost"
         seconds = min(self.seconds, _MAX_LOOKUP_SECONDS_BEHIND_PROXY)
-        for _, each in _resolve("127.0.0.1" if is_local else address.host, seconds):
+        for _, each in _resolve("127.0.0.1" if is_local else url.host, seconds):
             self.check_address(each)
 
 
@@ -241,7 +241,7 @@ class ResponseChunk(Frozen):
 
 def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
     return b"".join(
-        each.data for each in fetch_pieces(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
+        chunk.data for chunk in fetch_pieces(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
     )
 
 
@@ -261,17 +261,17 @@ def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
         if limits.check is not None:
             limits.check(url, None)
             client = replace(client, check_address=partial(limits.check, url))
-        with client.open("GET", address, _FETCH_HEADERS) as (answer, pieces):
-            if answer.status in REDIRECTS and (location := answer.headers.get("location", "")):
+        with client.open("GET", address, _FETCH_HEADERS) as (response, pieces):
+            if response.status in REDIRECTS and (location := response.headers.get("location", "")):
                 continue
-            if answer.status != HTTPStatus.OK:
-                raise HttpRequestError(f"it answers with HTTP status {answer.status}")
+            if response.status != HTTPStatus.OK:
+                raise HttpRequestError(f"it answers with HTTP status {response.status}")
             done = 0
             for data in pieces:
                 done += len(data)
-                if max(done, answer.length) > limits.max_bytes:
+                if max(done, response.length) > limits.max_bytes:
                     raise HttpRequestError(f"it sends more than {limits.max_bytes:,} bytes")
-                yield ResponseChunk(data=data, left=max(answer.length - done, 0))
+                yield ResponseChunk(data=data, left=max(response.length - done, 0))
             return
     raise HttpRequestError("it redirects too often")
 
@@ -279,13 +279,13 @@ def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
 def _ask(
     connection: HTTPConnection,
     method: str,
-    address: HttpUrl,
+    url: HttpUrl,
     headers: Mapping[str, str],
     body: bytes | None,
 ) -> HTTPResponse:
-    connection.putrequest(method, address.target, skip_host=True, skip_accept_encoding=True)
+    connection.putrequest(method, url.target, skip_host=True, skip_accept_encoding=True)
     length = {} if body is None else {"Content-Length": str(len(body))}
-    for name, value in {"Host": address.authority, **length, **headers}.items():
+    for name, value in {"Host": url.authority, **length, **headers}.items():
         connection.putheader(name, value)
     connection.endheaders(body)
     return connection.getresponse()
@@ -309,9 +309,9 @@ def _find_proxy(address: HttpUrl) -> _Proxy | None:
     raise HttpRequestError("HTTPS_PROXY is not http://HOST:PORT")
 
 
-def _tunnel(connected: socket.socket, address: HttpUrl, proxy: _Proxy) -> None:
-    host = f"[{address.host}]" if ":" in address.host else address.host
-    lines = [f"CONNECT {host}:{address.port} HTTP/1.1", f"Host: {host}:{address.port}"]
+def _tunnel(connected: socket.socket, url: HttpUrl, proxy: _Proxy) -> None:
+    host = f"[{url.host}]" if ":" in url.host else url.host
+    lines = [f"CONNECT {host}:{url.port} HTTP/1.1", f"Host: {host}:{url.port}"]
     if proxy.login:
         lines.append(f"Proxy-Authorization: Basic {b64encode(proxy.login.encode()).decode()}")
     connected.sendall("\r\n".join([*lines, "", ""]).encode())

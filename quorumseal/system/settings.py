@@ -12,7 +12,7 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 _MAX_SETTINGS_BYTES: Final = 1 << 20
 
@@ -43,13 +43,13 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     """Refuse a table that nobody reads: misspelt, it would leave its add-on off without a word."""
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
-            reason = f"Nothing reads the table [{visible(name)}] of {as_word(str(file))}"
+            reason = f"Nothing reads the table [{visible(name)}] of {shell_quote(str(file))}"
             next_step = f"Rename it, and restart. Known: {', '.join(known)}." if known else "Remove it."
             raise UserFacingError("usage.settings", reason, next_step)
 
 
 def _mistake(file: Path, error: Exception) -> UserFacingError:
     detail = error.facts["detail"] if isinstance(error, FormatError) else error
-    reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
+    reason = f"{shell_quote(str(file))} has a mistake: {visible(str(detail))}"
     next_step = "Correct it; or if it is for a newer Quorumseal, install that."
     return UserFacingError("usage.settings", reason, next_step)

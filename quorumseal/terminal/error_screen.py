@@ -12,7 +12,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_name, as_word, visible
+from quorumseal.terminal.untrusted_text import as_name, shell_quote, visible
 
 _FILE_NAMES: Final = ("document", "kept", "trust", "path")
 _MAX_LISTED: Final = 5
@@ -22,7 +22,7 @@ def fill_row(rows: Iterable[tuple[str, ...]], code: str, texts: Mapping[str, str
     """Return the words of the first row for a code whose facts are all there."""
     for _, *words in (row for row in rows if row[0] == code):
         with suppress(KeyError):
-            return tuple(each.format_map(texts) for each in words)
+            return tuple(word.format_map(texts) for word in words)
     return None
 
 
@@ -36,14 +36,14 @@ def fact_text(name: str, fact: Fact) -> str:
         case str() if name == "name":
             return as_name(fact)
         case _:
-            return as_word(str(fact)) if name in _FILE_NAMES else visible(str(fact))
+            return shell_quote(str(fact)) if name in _FILE_NAMES else visible(str(fact))
 
 
 def draw_error(error: UserFacingError) -> None:
     """Write to standard error, so that no script takes it for an answer."""
     screen = Screen(sys.stderr)
     screen.say(
-        Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.ALARM,
+        Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.CRITICAL,
         f"{error}.",
     )
     for warning in error.warnings:

@@ -30,13 +30,13 @@ def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
 def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: str | None) -> None:
     """Draw what members signed, under their names."""
     by_signers: dict[tuple[str, ...], list[Finding]] = defaultdict(list)
-    for each in shared:
-        by_signers[each.signed_by].append(each.finding)
+    for shared_finding in shared:
+        by_signers[shared_finding.signed_by].append(shared_finding.finding)
     for signers, findings in by_signers.items():
         screen.line()
         screen.line(f"Found by {names_text(signers, you=you)}")
-        calm = [each for each in findings if each.is_calm]
-        shown = [each for each in findings if not each.is_calm] + calm[:MAX_CALM_FINDINGS]
+        calm = [finding for finding in findings if finding.is_calm]
+        shown = [finding for finding in findings if not finding.is_calm] + calm[:MAX_CALM_FINDINGS]
         for number, finding in enumerate(shown):
             _draw_foreign(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
         if folded := len(findings) - len(shown):

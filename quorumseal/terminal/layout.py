@@ -15,7 +15,7 @@ _MIN_WIDTH: Final = 20
 
 
 _SIGNS: Final = {
-    Severity.ALARM: ("✗", "31"),
+    Severity.CRITICAL: ("✗", "31"),
     Severity.WARNING: ("!", "33"),
     Severity.UNKNOWN: ("?", "36"),
     Severity.PROVED: ("✓", "32"),
@@ -32,8 +32,8 @@ class OutputStyle(Frozen):
     width: int = PLAIN_WIDTH
     color: bool = False
 
-    def mark(self, mark: Severity) -> str:
-        return self.tint(*_SIGNS[mark])
+    def mark(self, severity: Severity) -> str:
+        return self.tint(*_SIGNS[severity])
 
     def tint(self, text: str, color: str | None) -> str:
         return f"\x1b[{color}m{text}\x1b[0m" if self.color and color else text

@@ -32,7 +32,7 @@ def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explai
     """Draw all about a release."""
     draw_verdict(screen, record, viewer)
     main = record.request(record.main)
-    shown = [each for each in record.requests if each.is_open or each is main]
+    shown = [request for request in record.requests if request.is_open or request is main]
     for request in shown:
         _draw_exceptions(screen, request)
     draw_shared_findings(screen, map(main.as_found, record.findings), viewer.name)
@@ -54,9 +54,9 @@ def draw_review(
     if request != record.main or record.verdict.state is not ReleaseState.WAITING:
         screen.say(*verdict_line(record, viewer))
     seen = set(map(as_others_read_it, own))
-    theirs = [each for each in asked.findings if each.finding not in seen]
-    firsthand = (each for each in own if each.code != COLLEAGUE_WARNED or not theirs)
-    _draw_concern(screen, [*firsthand, *(each.finding for each in theirs)], asked)
+    theirs = [shared for shared in asked.findings if shared.finding not in seen]
+    firsthand = (finding for finding in own if finding.code != COLLEAGUE_WARNED or not theirs)
+    _draw_concern(screen, [*firsthand, *(shared.finding for shared in theirs)], asked)
     _draw_exceptions(screen, asked)
     _draw_asked(screen, asked)
     if asked.ratifies:
@@ -98,40 +98,40 @@ def draw_next(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
 
 def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) -> None:
     """Draw a row for each release, and one more for each other request that is open."""
-    names = [f"{each.product}@{each.version}" for each in records]
+    names = [f"{record.product}@{record.version}" for record in records]
     width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
     for name, record in zip(names, records, strict=True):
-        mark, words = verdict_words(record, viewer)
+        severity, words = verdict_words(record, viewer)
         concerns = record.verdict.alarms + record.verdict.warnings
-        if concerns and mark is Severity.WAITING:
+        if concerns and severity is Severity.WAITING:
             words += f"; {count_text(concerns, 'warning')}"
-        screen.item(name.ljust(width), words, mark=mark, indent="")
+        screen.item(name.ljust(width), words, mark=severity, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
 
 
 def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False) -> None:
     if not request.seats:
         return
-    needed = sum(each.needs for each in request.seats)
+    needed = sum(role.needs for role in request.seats)
     kind = request.kind
     screen.line()
     screen.line(
         f"Approvals{'' if kind == 'release' else f' of the {kind}'}, {needed - request.missing} of {needed}"
     )
-    width = max(len(each.role) for each in request.seats)
+    width = max(len(role.role) for role in request.seats)
     # What is committed had its quorum, so only a revoked key leaves one of its seats empty.
     empty = "the key that approved it is revoked" if request.ending is EndReason.COMMITTED else "nobody"
     for role in request.seats:
         words = "; ".join(_seat_words(role, viewer)) or empty
         screen.item(role.role.ljust(width), words, mark=_seat_mark(role, request))
-        for each in role.signed if with_reasons else ():
-            if each.wrote is not None:
-                screen.add(f"{each.who} writes", indent=GAP)
-                screen.quote(each.wrote, indent=GAP * 2, max_lines=3)
+        for approval in role.signed if with_reasons else ():
+            if approval.wrote is not None:
+                screen.add(f"{approval.who} writes", indent=GAP)
+                screen.quote(approval.wrote, indent=GAP * 2, max_lines=3)
 
 
 def _seat_mark(role: RoleRecord, request: RequestRecord) -> Severity:
-    if any(each.despite for each in role.signed):
+    if any(approval.despite for approval in role.signed):
         return Severity.WARNING
     if len(role.signed) == role.needs:
         return Severity.PROVED
@@ -145,7 +145,7 @@ def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
             return f"{name} (renewed)"
         return f"{name} (by passkey)" if approval.by_passkey else name
 
-    if calm := [person(each) for each in role.signed if not each.despite]:
+    if calm := [person(counted_approval) for counted_approval in role.signed if not counted_approval.despite]:
         yield ", ".join(calm)
     for each in role.signed:
         if each.despite:
@@ -158,9 +158,9 @@ def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
 
 
 def _draw_concern(screen: Screen, findings: Sequence[Finding], asked: RequestRecord) -> None:
-    if warnings := [each.mark for each in findings if each.is_warning]:
-        mark = Severity.ALARM if Severity.ALARM in warnings else Severity.WARNING
-        screen.say(mark, f"{count_text(len(warnings), 'warning')}. Ask before you approve.")
+    if warnings := [finding.mark for finding in findings if finding.is_warning]:
+        severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
+        screen.say(severity, f"{count_text(len(warnings), 'warning')}. Ask before you approve.")
     elif asked.action.releases:
         screen.say(Severity.UNKNOWN, "No program judged what the code does.")
 
@@ -193,8 +193,8 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
     what = {Action.REVOKE: "revoke it for good", Action.HOLD: "hold it"}.get(request.action, "release")
     if request.action is Action.HOLD and request.lasts:
         what += f" for {duration_text(request.lasts)}"
-    images = [*dict.fromkeys(each.uri.removeprefix("oci://") for each in request.files if each.uri)]
-    names = [each.name for each in request.files if not each.uri]
+    images = [*dict.fromkeys(digest.uri.removeprefix("oci://") for digest in request.files if digest.uri)]
+    names = [digest.name for digest in request.files if not digest.uri]
     counts = (count_text(len(each), kind) for each, kind in ((images, "image"), (names, "file")) if each)
     files, names = " and ".join(counts), [*images, *names]
     if not request.action.releases:
@@ -209,7 +209,7 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
     """Whoever ratifies reads what happened: the newest report of each who wrote one."""
-    reports = {each.who: each.wrote for each in record.timeline if each.what == REPORTED and each.wrote}
+    reports = {event.who: event.wrote for event in record.timeline if event.what == REPORTED and event.wrote}
     for who, wrote in reports.items():
         screen.line()
         screen.line(f"{who} {REPORTED}")
@@ -218,9 +218,9 @@ def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
 
 def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
     """Somebody who signs empty findings hides nothing: the next machine finds it, and says so."""
-    warned = {each.code for each in own if each.is_warning} - NOT_FOUND_BY_ALL
-    approvals = (each for role in asked.seats for each in role.signed if each.who != viewer.name)
-    if blind := [each.who for each in approvals if not warned <= set(each.despite)]:
+    warned = {finding.code for finding in own if finding.is_warning} - NOT_FOUND_BY_ALL
+    approvals = (approval for role in asked.seats for approval in role.signed if approval.who != viewer.name)
+    if blind := [approval.who for approval in approvals if not warned <= set(approval.despite)]:
         screen.say(
             Severity.WARNING,
             f"{names_text(blind)} approved without some of these warnings. Ask why.",
@@ -233,8 +233,8 @@ def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
     screen.line("Digests")
     screen.facts(
         [
-            *((as_name(each.name), each.digest) for each in (*record.files, *record.evidence)),
-            *((f"{each.kind} by {each.requester}", each.digest) for each in record.requests),
+            *((as_name(digest.name), digest.digest) for digest in (*record.files, *record.evidence)),
+            *((f"{request.kind} by {request.requester}", request.digest) for request in record.requests),
             ("witnessed by", names_text(record.witnesses)),
         ]
     )

@@ -26,13 +26,13 @@ _SECONDS_BETWEEN_DRAWINGS: Final = 0.2
 class Screen:
     """Lines for one stream, wrapped to its width."""
 
-    def __init__(self, stream: TextIO, look: OutputStyle | None = None) -> None:
-        self._stream, self._look = stream, look or look_of(stream, os.environ)
+    def __init__(self, stream: TextIO, style: OutputStyle | None = None) -> None:
+        self._stream, self._look = stream, style or look_of(stream, os.environ)
         self._width = self._look.width - len(GAP)
 
-    def say(self, mark: Severity, text: str, *, indent: str = "") -> None:
+    def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
         first, *rest = wrap(_printable(text), self._width - len(indent))
-        self._write([f"{indent}{self._look.mark(mark)} {first}", *(indent + GAP + line for line in rest)])
+        self._write([f"{indent}{self._look.mark(severity)} {first}", *(indent + GAP + line for line in rest)])
 
     def add(self, text: str, *, indent: str = "") -> None:
         """Write under the words of the line above."""
@@ -56,7 +56,9 @@ class Screen:
         lead = indent if mark is None else indent + GAP
         width = max(self._look.width - len(lead) - len(_FENCE), self._width // 3)
         paragraphs = text[: max_lines * width].strip("\n").split("\n")
-        lines = [line for each in paragraphs for line in wrap(visible(each, limit=len(each)), width)]
+        lines = [
+            line for paragraph in paragraphs for line in wrap(visible(paragraph, limit=len(paragraph)), width)
+        ]
         if len(lines) > max_lines or len(text) > max_lines * width:
             lines[max_lines:] = ["⟨… more⟩"]
         first = indent if mark is None else f"{indent}{self._look.mark(mark)} "

@@ -13,7 +13,7 @@ from quorumseal.rules.declarations import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
 from quorumseal.terminal.times import distance_text, time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class Viewer(Frozen):
@@ -43,8 +43,8 @@ _VOID: Final[Mapping[Validity | None, str]] = {
 
 
 def verdict_line(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
-    mark, predicate = verdict_words(record, viewer)
-    return mark, f"{record.product} {record.version} {predicate}"
+    severity, predicate = verdict_words(record, viewer)
+    return severity, f"{record.product} {record.version} {predicate}"
 
 
 def verdict_words(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
@@ -65,7 +65,7 @@ def verdict_words(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]
         case ReleaseState.PUBLISHED if main.waivers or main.lifts:
             return Severity.WARNING, "is published, with an exception"
         case ReleaseState.PUBLISHED if any(
-            each.is_open and not each.action.releases for each in record.requests
+            request.is_open and not request.action.releases for request in record.requests
         ):
             return Severity.WARNING, "is still published"
         case ReleaseState.PUBLISHED:
@@ -77,17 +77,18 @@ def verdict_words(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]
 def _stopped_words(record: ReleaseRecord, main: RequestRecord, until: str) -> tuple[Severity, str]:
     match record.verdict.state:
         case ReleaseState.HELD:
-            return Severity.ALARM, f"is held{until}"
+            return Severity.CRITICAL, f"is held{until}"
         case _ if record.verdict.condition in _VOID:
-            return Severity.ALARM, _VOID[record.verdict.condition]
+            return Severity.CRITICAL, _VOID[record.verdict.condition]
         case ReleaseState.REVOKED:
-            return Severity.ALARM, "is revoked"
+            return Severity.CRITICAL, "is revoked"
         case ReleaseState.LAPSED:
-            return Severity.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"
+            return Severity.CRITICAL, "has lapsed: its break-glass ended, and nothing ratified it"
         case state:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
-            return Severity.ALARM if state is ReleaseState.REJECTED else Severity.FACT, kind + _ended_words(
-                main
+            return (
+                Severity.CRITICAL if state is ReleaseState.REJECTED else Severity.FACT,
+                kind + _ended_words(main),
             )
 
 
@@ -121,14 +122,14 @@ def _waiting_words(record: ReleaseRecord, request: RequestRecord, viewer: Viewer
 
 def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
     """Role by role, where one list would say that any of these people will do."""
-    seats = [each for each in request.seats if each.awaits and len(each.signed) < each.needs]
-    if len({each.awaits for each in seats}) < 2 or len(request.awaits) <= request.missing:
+    seats = [role for role in request.seats if role.awaits and len(role.signed) < role.needs]
+    if len({role.awaits for role in seats}) < 2 or len(request.awaits) <= request.missing:
         return awaited_text(request.awaits, request.missing, viewer, limit=limit)
-    if sum(len(each.awaits) for each in seats) > limit:
+    if sum(len(role.awaits) for role in seats) > limit:
         you = " (you can approve)" if viewer.name in request.awaits else ""
-        return f"waits for {names_text(each.role for each in seats)}{you}"
-    parts = (awaited_text(each.awaits, each.needs - len(each.signed), viewer) for each in seats)
-    return "waits " + ", and ".join(each.removeprefix("waits ") for each in parts)
+        return f"waits for {names_text(role.role for role in seats)}{you}"
+    parts = (awaited_text(role.awaits, role.needs - len(role.signed), viewer) for role in seats)
+    return "waits " + ", and ".join(part.removeprefix("waits ") for part in parts)
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
@@ -140,9 +141,9 @@ def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: i
 def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
     """Return labels and commands, the most pressing last.  This viewer may run each that names no other."""
     release = f"{record.product}@{record.version}"
-    several = sum(each.is_open for each in record.requests) > 1
+    several = sum(request.is_open for request in record.requests) > 1
     commands: list[tuple[str, str]] = []
-    for step in sorted(record.next, key=lambda each: viewer.name in each.who):
+    for step in sorted(record.next, key=lambda step: viewer.name in step.who):
         is_ambiguous = several and step.do is not PendingAction.REPORT
         which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
         if step.do in (PendingAction.RESUME, PendingAction.RENEW):
@@ -174,7 +175,7 @@ def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tu
 
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
     """Return what publishers must do for those who check a stopped release by its release key."""
-    if not any(record.product in each.products for each in policy.release_keys):
+    if not any(record.product in key.products for key in policy.release_keys):
         return None
     directory = f"{record.product}@{record.version}.signatures"
     return f"gpg and other tools do not hear of this. Take {directory} off your downloads and mirrors."
@@ -182,7 +183,7 @@ def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
 
 def status_command(viewer: Viewer) -> tuple[str, str]:
     if viewer.status_file is not None:
-        return "Consumers learn it once you give them:", as_word(viewer.status_file)
+        return "Consumers learn it once you give them:", shell_quote(viewer.status_file)
     return "Consumers learn it from the new status file:", f"quorumseal fetch --status{viewer.options}"
 
 
@@ -195,7 +196,7 @@ def _awaits_others_to_stop(step: NextStep, record: ReleaseRecord, viewer: Viewer
 def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
     is_mine = viewer.name in step.who
     # A reminder that comes sooner after the last would be refused.
-    is_quiet = all(each.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for each in record.timeline)
+    is_quiet = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
     match step.do:
         case PendingAction.DECIDE if is_mine:
             yield "Approve it, or reject:", "approve", ""

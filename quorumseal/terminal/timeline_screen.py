@@ -18,7 +18,7 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
     screen.line("Timeline (UTC)")
     if earlier := len(events) - len(shown):
         screen.add(f"{count_text(earlier, 'earlier event')}: --explain shows all")
-    width, day = max((len(day_text(each.at)) for each in shown), default=0), ""
+    width, day = max((len(day_text(event.at)) for event in shown), default=0), ""
     for event in shown:
         before, day = day, day_text(event.at)
         label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"

@@ -94,7 +94,7 @@ _MAX_UNBROKEN_CHARS: Final = 50
 _PLAIN_ASCII: Final = re.compile(r"[ -~]*")
 
 
-def as_word(text: str) -> str:
+def shell_quote(text: str) -> str:
     """Return a name as one word for a shell, quoted if needed."""
     if _readable(text) == text:
         return shlex.quote(text)
@@ -103,8 +103,8 @@ def as_word(text: str) -> str:
 
 
 def as_name(text: str) -> str:
-    """Like ``as_word``, for a name that somebody else chose.  Wrapped, no part of it reads as a sentence."""
-    word = as_word(text)
+    """Like ``shell_quote``, for a name that somebody else chose.  Wrapped, no part of it reads as a sentence."""
+    word = shell_quote(text)
     if " " not in text or (word == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
         return word
     return "$'" + "".join(map(_spelt, os.fsencode(text))).replace(" ", "\\x20") + "'"

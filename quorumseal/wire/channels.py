@@ -68,12 +68,12 @@ class ChannelPool:
         organisation: str,
         key: PrivateKey | str,
         patience: float,
-        allowance: CoordinatorTimeBudget,
+        time_budget: CoordinatorTimeBudget,
     ) -> None:
         """A job has no ``key``: in its place stands its whole header."""
         self._address, self._organization, self._key, self._patience = address, organisation, key, patience
         self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
-        self.allowance, self._current = allowance, 0
+        self.allowance, self._current = time_budget, 0
         self._token: AuthToken | None = None
         self._closed = threading.Event()
 

@@ -75,7 +75,7 @@ class GrpcTransport:
             )
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        statement, attached = write_envelope(envelope), [each.data for each in attachments]
+        statement, attached = write_envelope(envelope), [attachment.data for attachment in attachments]
         match FieldReader(read_json(envelope.payload)).text("predicateType"):
             case Request.TYPE:
                 self._call(wire.StartRequest(statement=statement, attachments=attached), wire.StartResponse)
@@ -102,7 +102,7 @@ class GrpcTransport:
             with _reading_answer():
                 sent = [Attachment(data=data) for data in at_most(len(asked), answer.attachments)]
                 deferred = set(at_most(len(asked), answer.deferred)).intersection(asked)
-            found |= {digest: each for each in sent if (digest := each.digest) in asked}
+            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in asked}
             require(not with_large or len(deferred) < len(asked), "coordinator.answer")
             wanted, with_large = [*sorted(deferred), *wanted], bool(deferred)
         return found
@@ -131,7 +131,7 @@ class GrpcTransport:
         with _reading_answer():
             proposals = at_most(MAX_PROPOSALS, answer.proposals)
             return PendingPolicyChanges(
-                proposals=tuple(read_object(each, Proposal) for each in proposals),
+                proposals=tuple(read_object(proposal, Proposal) for proposal in proposals),
                 enrollments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrollments))),
                 invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited))),
             )

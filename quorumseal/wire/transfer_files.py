@@ -21,8 +21,8 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.system.files import creating_file, open_plain_file
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.system.files import open_plain_file, write_private_file
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transport import Hashes, LogPage
 
 FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
@@ -66,7 +66,7 @@ _KINDS: Final[dict[str, type[LogPage | Attachment | Proposal | CosignedCheckpoin
 }
 
 
-def check_fork_proof(
+def check_split_view_proof(
     proof: SplitViewProof, origin: str, keys: Sequence[PublicKey]
 ) -> tuple[Checkpoint, Checkpoint]:
     """Return the smaller and the larger checkpoint, if keys of this log signed both and no log has both."""
@@ -81,7 +81,7 @@ def check_fork_proof(
 
 def write_transfer_file(path: str, items: Iterable[Item]) -> None:
     """Write the whole file, or leave the one that was there."""
-    with creating_file(path, replace=True) as file:
+    with write_private_file(path, replace=True) as file:
         file.write(FIRST_LINE)
         for item in items:
             file.write(canonical_json(_write_item(item)) + b"\n")
@@ -97,7 +97,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
     """Yield the items, unverified; refuse a file that is cut short."""
     with open_plain_file(path) as raw, BufferedReader(raw) as file:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
-            reason = f"{as_word(path)} was not written by fetch --log or --out of this version"
+            reason = f"{shell_quote(path)} was not written by fetch --log or --out of this version"
             raise UserFacingError("transfer.unknown", reason, "Check the name of the file.")
         while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
             try:
@@ -112,7 +112,7 @@ def read_transfer_file(path: str) -> Iterator[Item]:
 
 
 def _damaged(path: str) -> UserFacingError:
-    reason = f"{as_word(path)} is damaged or cut short"
+    reason = f"{shell_quote(path)} is damaged or cut short"
     return UserFacingError("transfer.damaged", reason, "Copy it again from where it was made.")
 
 

@@ -10,7 +10,7 @@ from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.audit.log_source import (
     LogSource,
     add_against_option,
@@ -57,16 +57,16 @@ def run(arguments: Namespace) -> int:
         draw_summary(screen, summary, audit, source)
         draw_reach(screen, audit, at=datetime.now(UTC))
     if defects:  # again: the first line has scrolled away, and the exit code is that of any exception
-        screen.say(Severity.ALARM, CHANGED_PACK)
+        screen.say(Severity.CRITICAL, CHANGED_PACK)
     elif defects == []:
         screen.say(Severity.PROVED, "Every file of the pack follows from its log")
     if agree:
-        others = names_text(map(as_word, arguments.against))
+        others = names_text(map(shell_quote, arguments.against))
         screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log")
     draw_limits(screen)
     screen.line()
     if audit.forks:
-        against = "".join(f" --against {as_word(each)}" for each in arguments.against)
+        against = "".join(f" --against {shell_quote(each)}" for each in arguments.against)
         screen.command("Keep the proof of the fork:", source.command(f"export fork-pack{against}"))
     else:
         screen.command("See all releases:", source.command("ask releases"))

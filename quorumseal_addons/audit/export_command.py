@@ -14,7 +14,7 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.audit.jsonl_export import follow_log, write_entries
 from quorumseal_addons.audit.log_source import (
     LogSource,
@@ -68,7 +68,9 @@ def run(arguments: Namespace) -> int:
         return _stream(source, arguments)
     directory: str = arguments.directory
     if os.path.lexists(directory):
-        raise UserFacingError("usage.file", f"{as_word(directory)} exists already", "Name a new directory.")
+        raise UserFacingError(
+            "usage.file", f"{shell_quote(directory)} exists already", "Name a new directory."
+        )
     seed = arguments.sample
     if seed is not None and not seed.isprintable():
         raise UserFacingError("usage.arguments", "A seed is one line of text", "Write it plainly.")
@@ -82,7 +84,9 @@ def run(arguments: Namespace) -> int:
         )
         packed.doubts += audit.doubts
         packed.doubts += [
-            f"Not in the pack: {each.says}" for each in audit.breaches if each not in packed.breaches
+            f"Not in the pack: {violation.says}"
+            for violation in audit.breaches
+            if violation not in packed.breaches
         ]
         if arguments.json:
             print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
@@ -126,7 +130,7 @@ def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> Au
             summary = write_pack(audit, sample, draft)
             draft.rename(directory)
     except OSError as error:
-        reason = f"{as_word(directory)} cannot be written: {error.strerror}"
+        reason = f"{shell_quote(directory)} cannot be written: {error.strerror}"
         raise UserFacingError(
             "usage.file", reason, "Check that you may write there, and have room."
         ) from None
@@ -138,17 +142,17 @@ def _draw(
 ) -> None:
     screen.say(
         Severity.FACT,
-        f"Wrote {as_word(directory)}: {count_text(summary.releases, 'release')} {audit.period.text}",
+        f"Wrote {shell_quote(directory)}: {count_text(summary.releases, 'release')} {audit.period.text}",
     )
     screen.say(*verdict_of(summary, audit))
     if audit.forks:
         screen.say(
-            Severity.ALARM,
-            f"{as_word(str(Path(directory, FORKS)))} proves a fork to anybody with a copy of the log",
+            Severity.CRITICAL,
+            f"{shell_quote(str(Path(directory, FORKS)))} proves a fork to anybody with a copy of the log",
         )
     draw_reach(screen, audit, at=datetime.now(UTC))
     screen.line()
     if (start := Path(directory, PAGES, "index.html")).exists():
-        screen.command("Read it in a browser:", as_word(str(start)))
+        screen.command("Read it in a browser:", shell_quote(str(start)))
     own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
     screen.command("Check it; others add their own --trust:", own.command("check"))

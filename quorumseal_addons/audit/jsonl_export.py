@@ -75,6 +75,6 @@ def _find_statement(entry: Entry, position: int, history: LogHistory) -> Stateme
     with suppress(QuorumsealError):
         if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
             said = read_statement(read_body(entry, Envelope).payload)
-            if any(each.position == position for each in history.find(index_keys.statement(said.digest))):
+            if any(stored.position == position for stored in history.find(index_keys.statement(said.digest))):
                 return said
     return None

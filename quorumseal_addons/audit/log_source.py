@@ -11,7 +11,7 @@ from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
 from quorumseal.consumer.trust_context import read_trust_file
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
 from quorumseal.frozen import Frozen, instant_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
 from quorumseal_addons.audit.log_verification.consistency import compare_copy, compare_document, judge_forks
@@ -50,7 +50,7 @@ class LogSource(Frozen):
         times = {"--since": self.period.since, "--until": self.period.until}
         options = {"" if words == "check" else "--log": self.copy, "--trust": self.trust, "--home": self.home}
         options |= {name: instant_text(at) for name, at in times.items() if at}
-        given = (f"{name} {as_word(value)}".lstrip() for name, value in options.items() if value)
+        given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
         return " ".join(["quorumseal audit", words, *given])
 
 
@@ -89,7 +89,7 @@ def open_audit(source: LogSource, arguments: Namespace) -> Iterator[AuditContext
             period = Period(
                 since=source.period.since or packed.since, until=source.period.until or packed.until
             )
-            replay = stack.enter_context(_replay(_read(source.copy), as_word(source.copy), pinned))
+            replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
             audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
         judge_forks(audit, audit.replay.forks, "this copy")
         yield audit
@@ -158,7 +158,7 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
     """Return whether there were any, and all of them agree with this log."""
     before = len(audit.breaches), len(audit.doubts)
     for path in paths:
-        name = as_word(path)
+        name = shell_quote(path)
         if not Path(path).is_dir() and not is_transfer_file(path):
             compare_document(audit, path)
         elif any(isinstance(item, LogPage) for item in _read(path)):

@@ -22,7 +22,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.publication import bundle_name, make_bundle
 from quorumseal.system.files import open_plain_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, read_transfer_file, write_transfer_file
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
@@ -79,7 +79,7 @@ def read_manifest(directory: str) -> PackManifest:
     try:
         return read_file(read_bytes(str(Path(directory, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
     except QuorumsealError:
-        reason = f"{as_word(directory)} is no audit pack of this version: its {MANIFEST} cannot be read"
+        reason = f"{shell_quote(directory)} is no audit pack of this version: its {MANIFEST} cannot be read"
         raise UserFacingError("pack.unknown", reason, "Name the directory that audit export wrote.") from None
 
 
@@ -112,19 +112,20 @@ def write_pack(
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
-    for case in audit.committed(audit.cases(index_keys.COMMITS)):
-        if case.is_witnessed:
+    for ceremony_state in audit.committed(audit.cases(index_keys.COMMITS)):
+        if ceremony_state.is_witnessed:
             # Two bundles of one version have one name, and ``verify`` goes by that.
-            bundle = write_file(make_bundle(case, audit.store, audit.trees.prove))
+            bundle = write_file(make_bundle(ceremony_state, audit.store, audit.trees.prove))
             _write(
-                directory / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()]
+                directory / "bundles" / str(ceremony_state.chain[-1].position) / bundle_name(ceremony_state),
+                [bundle.decode()],
             )
     for mention in audit.store.mentions():
         if mention.content is AttachmentKind.EVIDENCE and mention.digest and audit.period.has(mention.at):
-            for digest, each in audit.attachments([mention.digest]).items():
+            for digest, attachment in audit.attachments([mention.digest]).items():
                 # The name that the requester gave it is hostile, so it is no file's name.
                 (directory / "evidence").mkdir(exist_ok=True)
-                (directory / "evidence" / digest.partition(":")[2]).write_bytes(each.content)
+                (directory / "evidence" / digest.partition(":")[2]).write_bytes(attachment.content)
     write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
     if audit.forks:
         write_transfer_file(str(directory / FORKS), audit.forks.values())
@@ -139,12 +140,12 @@ def _write_records(
     """Yield the row of each release as its record is written, so that no record is made twice."""
     show = count_meter("Writing records")
     with _create(path) as file:
-        for done, each in enumerate(releases_in(audit), 1):
-            record = record_of(each, audit)
+        for done, release in enumerate(releases_in(audit), 1):
+            record = record_of(release, audit)
             file.write(json.dumps(plain(record)) + "\n")
             if pages is not None:
                 pages.add(record)
-            yield describe_release(each, record, audit)
+            yield describe_release(release, record, audit)
             show(done, total)
 
 
@@ -166,13 +167,13 @@ def find_defects(audit: AuditContext, directory: str) -> tuple[list[str], AuditS
         summary = write_pack(audit, manifest.sample, true, with_pages=bool(manifest.pages))
         if manifest.pages and not (true / PAGES).exists():
             reason = (
-                f"{as_word(directory)} has pages, which this installation cannot draw and so cannot check"
+                f"{shell_quote(directory)} has pages, which this installation cannot draw and so cannot check"
             )
             raise UserFacingError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
         expected = sorted(_list_files(true))
         known = set(expected)
         strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)
-        defects = [f"{as_word(name)} does not belong in it" for name in sorted(strange)]
+        defects = [f"{shell_quote(name)} does not belong in it" for name in sorted(strange)]
         for name in expected:
             path = given / name
             if path.is_symlink() or not path.is_file():
@@ -186,7 +187,7 @@ def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:
     """Yield all but real directories, as deep as a pack goes."""
     for path in directory.iterdir():
         if depth and path.is_dir() and not path.is_symlink():
-            yield from (f"{path.name}/{each}" for each in _list_files(path, depth - 1))
+            yield from (f"{path.name}/{file}" for file in _list_files(path, depth - 1))
         else:
             yield path.name
 

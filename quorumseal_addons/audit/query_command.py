@@ -53,7 +53,7 @@ def run(arguments: Namespace) -> int:
     with open_audit(source, arguments) as audit:
         rows = _answer(audit, question, word, arguments.size)
         if arguments.json:
-            listed = [each.to_json() for each in rows]
+            listed = [row.to_json() for row in rows]
             print_json({"question": question, **reach_json(audit), "count": len(listed), "rows": listed})
         elif arguments.csv:
             sys.stdout.writelines(write_csv(topic.columns.split(), rows))
@@ -77,9 +77,9 @@ def _draw(
 ) -> None:
     topic = _TOPICS[question]
     answer = f"{count_text(len(rows), topic.noun, topic.plural)} {audit.period.text}"
-    to_explain = sum(each.needs_explaining for each in rows) if topic.heading else 0
+    to_explain = sum(row.needs_explaining for row in rows) if topic.heading else 0
     answer += f"; {to_explain:,} to explain" if 0 < to_explain < len(rows) else ""
-    uncertain = sum(each.mark is Severity.UNKNOWN for each in rows) if topic.heading else 0
+    uncertain = sum(row.mark is Severity.UNKNOWN for row in rows) if topic.heading else 0
     answer += f"; {uncertain:,} uncertain" if uncertain else ""
     screen.say(Severity.WARNING if to_explain else Severity.UNKNOWN if uncertain else Severity.FACT, answer)
     if rows:

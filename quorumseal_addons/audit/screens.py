@@ -62,7 +62,7 @@ def draw_limits(screen: Screen) -> None:
 
 
 def draw_defects(screen: Screen, defects: Sequence[str]) -> None:
-    screen.say(Severity.ALARM, CHANGED_PACK)
+    screen.say(Severity.CRITICAL, CHANGED_PACK)
     for defect in defects[:MAX_ROWS_PER_QUESTION]:
         screen.add(defect)
     if folded := defects[MAX_ROWS_PER_QUESTION:]:

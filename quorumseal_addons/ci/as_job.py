@@ -31,7 +31,7 @@ def ask_as_job(arguments: Namespace, artifacts: tuple[Subject, ...], evidence: M
         product=product, version=version, artifacts=artifacts, evidence=digests, download=download
     )
     if not arguments.print_audience:
-        listed = [canonical_json(each.to_json()) for each in artifacts]
+        listed = [canonical_json(subject.to_json()) for subject in artifacts]
         _send(
             arguments.as_job, ask, StartForJobRequest(artifacts=listed, evidence=evidence, download=download)
         )
@@ -66,12 +66,12 @@ def _send(address: str, ask: JobRequestParams, message: StartForJobRequest) -> N
 
 def _fetch_githubs_token(audience: str) -> str:
     try:
-        address = read_http_address(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
+        url = read_http_address(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
         login = {"Authorization": f"Bearer {os.environ['ACTIONS_ID_TOKEN_REQUEST_TOKEN']}"}
-        answer = HttpClient(seconds=MAX_FETCH_SECONDS).call(
-            "GET", address, login, max_bytes=2 * _MAX_TOKEN_BYTES
+        response = HttpClient(seconds=MAX_FETCH_SECONDS).call(
+            "GET", url, login, max_bytes=2 * _MAX_TOKEN_BYTES
         )
-        return FieldReader(read_json(answer.body)).text("value")
+        return FieldReader(read_json(response.body)).text("value")
     except KeyError:
         raise _no_token("the forge offers none") from None
     except (HttpRequestError, FormatError, ValueError):

@@ -19,7 +19,7 @@ from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of
 from quorumseal.rules.notes import attachments_of, require_readable
 from quorumseal.rules.renewal import draft_resumed_request, find_interrupted, first_requested_at
@@ -56,29 +56,37 @@ class JobResumer:
         with self._host.log() as (state, history):
             interrupted = find_interrupted(state, history, at=self._host.now())
         temporary_failure = None
-        for case, is_resumable in interrupted:
-            if is_resumable and case.ceremony.request_key == Key.of(self._key.public):
+        for ceremony_state, is_resumable in interrupted:
+            if is_resumable and ceremony_state.ceremony.request_key == Key.of(self._key.public):
                 try:
-                    self._resume(case, state)
+                    self._resume(ceremony_state, state)
                 except QuorumsealError as error:
                     explained = explain_to_member(error)
                     if error.code.startswith(_FINAL_CODES):
-                        _log.warning("The job for %s must run again: %s", case.release, explained.reason)
+                        _log.warning(
+                            "The job for %s must run again: %s", ceremony_state.release, explained.reason
+                        )
                     else:  # An issuer that is down must not delay the jobs of another issuer.
                         temporary_failure = explained
         if temporary_failure is not None:
             raise temporary_failure
         self._position = state.size
 
-    def _resume(self, case: CeremonyState, state: LogState) -> None:
-        now = cut_to_milliseconds(self._host.now())
-        request = draft_resumed_request(case, state.policy.digest, at=now)
+    def _resume(self, ceremony_state: CeremonyState, state: LogState) -> None:
+        now = truncate_to_milliseconds(self._host.now())
+        request = draft_resumed_request(ceremony_state, state.policy.digest, at=now)
         with self._host.log() as (_, history):
-            requested_at = first_requested_at(case, cases_of(history, request.product, request.version))
+            requested_at = first_requested_at(
+                ceremony_state, cases_of(history, request.product, request.version)
+            )
         attachments = self._host.attachments(attachments_of(request))
-        listed = (named for named in require_readable(case.notes).evidence if named.attachment in attachments)
+        listed = (
+            named
+            for named in require_readable(ceremony_state.notes).evidence
+            if named.attachment in attachments
+        )
         evidence = {named.name: attachments[named.attachment].content for named in listed}
-        is_same_log = case.ceremony.policy.log.origin == state.policy.log.origin
+        is_same_log = ceremony_state.ceremony.policy.log.origin == state.policy.log.origin
         # Agents make the same check, so a request that fails it could never be approved.
         check_job(
             request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now

@@ -112,14 +112,20 @@ class OidcAdmission:
                 cases_of(history, ask.product, ask.version),
                 require_readable(state.settings).job_machines,
             )
-        for case in (each for each in reversed(cases) if each.request.signer in machines):
+        for ceremony_state in (
+            ceremony_state for ceremony_state in reversed(cases) if ceremony_state.request.signer in machines
+        ):
             named = [
-                each.attachment for each in require_readable(case.notes).evidence if each.name == TOKEN_FILE
+                evidence.attachment
+                for evidence in require_readable(ceremony_state.notes).evidence
+                if evidence.name == TOKEN_FILE
             ]
-            for claims in (_read_claims(each.content) for each in self._host.attachments(named).values()):
-                if case.ending in (None, EndReason.COMMITTED) and claims["aud"] == ask.audience:
+            for claims in (
+                _read_claims(attachment.content) for attachment in self._host.attachments(named).values()
+            ):
+                if ceremony_state.ending in (None, EndReason.COMMITTED) and claims["aud"] == ask.audience:
                     return True
-                require(claims != _read_claims(token), "job.used", release=case.release)
+                require(claims != _read_claims(token), "job.used", release=ceremony_state.release)
         return False
 
 
@@ -134,7 +140,9 @@ def _draft_request(
     deadline, expires = plan_times(
         None, state.policy.find_rule(Action.RELEASE, ask.product), require_readable(state.settings), at=at
     )
-    evidence = tuple(Evidence(name=name, attachment=each.digest) for name, each in attached.items())
+    evidence = tuple(
+        Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()
+    )
     return Request(
         signer=find_job(require_readable(state.settings), ask.product).machine,
         signed_at=at,

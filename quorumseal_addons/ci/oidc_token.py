@@ -47,7 +47,7 @@ class JobRequestParams(Frozen):
     @property
     def audience(self) -> str:
         """The forge signs this, and so the whole ask."""
-        artifacts: JsonValue = {each.name: each.to_json() for each in self.artifacts}
+        artifacts: JsonValue = {subject.name: subject.to_json() for subject in self.artifacts}
         said: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), self.download or ""]
         return f"quorumseal:ask-1:{digest_of(canonical_json(said))}"
 
@@ -105,9 +105,9 @@ def open_token(
         raise _error("form", f"This is no token of a job at {job.host}") from None
     if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
         raise _error("form", "The token names no account, or no commit")
-    for each in settings.accounts or ():
-        if (each.host, each.number) == (job.host, number):
-            return VerifiedTagPush(person=each.name, commit=commit, audience=audience)
+    for ci_account in settings.accounts or ():
+        if (ci_account.host, ci_account.number) == (job.host, number):
+            return VerifiedTagPush(person=ci_account.name, commit=commit, audience=audience)
     reason = f"The token is of the account {number} at {job.host}, which is nobody's in the policy"
     raise _error(account, reason)
 
@@ -121,11 +121,11 @@ def fetch_keys(issuer: str) -> IssuerKeys:
 
     def fetch(address: str) -> FieldReader:
         limits = FetchLimits(max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, check=stay_at_issuer)
-        return FieldReader(read_json(b"".join(each.data for each in fetch_pieces(address, limits))))
+        return FieldReader(read_json(b"".join(chunk.data for chunk in fetch_pieces(address, limits))))
 
     try:
         listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")
-        return {each.text("kid"): _read_key(each) for each in listed if each.text("kty") == "RSA"}
+        return {fields.text("kid"): _read_key(fields) for fields in listed if fields.text("kty") == "RSA"}
     except (HttpRequestError, FormatError, ValueError) as error:
         why = error if isinstance(error, HttpRequestError) else "its answer is no list of keys"
         reason = f"The keys of {issuer} cannot be fetched: {why}"

@@ -24,7 +24,7 @@ class PackPages:
         self._frame = PageLayout(
             organisation=state.root.organisation,
             is_demo=is_demo(state.policy),
-            at=state.ledger.at,
+            at=state.witness_state.at,
             size=None,
             shows_quotes=True,
         )
@@ -48,7 +48,7 @@ class PackPages:
         gaps: Sequence[str],
         limits: Sequence[str],
     ) -> Iterator[tuple[str, bytes]]:
-        frame, rows = self._frame, sorted(self._rows.values(), key=lambda each: each.at, reverse=True)
+        frame, rows = self._frame, sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
         pages: dict[str, dict[str, object]] = {
             "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
             "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},

@@ -10,17 +10,17 @@ from quorumseal_addons.images.approvals import SignedApproval
 
 def files_for_cosign(approvals: Iterable[SignedApproval]) -> dict[str, bytes]:
     return {
-        f"{each.signer}.{suffix}": data
-        for each in approvals
-        if each.key.is_plain
-        for suffix, data in (("sigstore.json", each.bundle), ("pub", each.key.to_pem()))
+        f"{approval.signer}.{suffix}": data
+        for approval in approvals
+        if approval.key.is_plain
+        for suffix, data in (("sigstore.json", approval.bundle), ("pub", approval.key.to_pem()))
     }
 
 
 def bare_files(approval: SignedApproval) -> dict[str, bytes]:
     """Return the signed bytes and their signature.  Only ssh-keygen reads that of an authenticator."""
     name, key, envelope = approval.signer, approval.key, approval.envelope
-    signature = next(each.sig for each in envelope.signatures if each.keyid == key.id)
+    signature = next(signature.sig for signature in envelope.signatures if signature.keyid == key.id)
     files = {f"{name}.signed": pre_authentication_encoding(PAYLOAD_TYPE, envelope.payload)}
     if key.is_plain:
         return files | {f"{name}.sig": signature}

@@ -25,7 +25,7 @@ from quorumseal.rules.validity import open_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.exports.approval_files import bare_files, files_for_cosign
 from quorumseal_addons.images.approvals import SignedApproval, approvals_of
 
@@ -48,34 +48,46 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     at, directory = datetime.now(UTC), arguments.to
-    known = gather_knowledge(arguments.trust, arguments.status, offline=False)
-    known = add_status_beside(known, directory_of(arguments.bundle))
-    ceremony, approvals = _open(arguments.bundle, known, allow_demo=arguments.allow_demo, at=at)
+    trust_context = gather_knowledge(arguments.trust, arguments.status, offline=False)
+    trust_context = add_status_beside(trust_context, directory_of(arguments.bundle))
+    ceremony, approvals = _open(arguments.bundle, trust_context, allow_demo=arguments.allow_demo, at=at)
     _write(directory, approvals)
-    commands = {each.signer: _commands(each, directory, ceremony.request) for each in approvals}
+    commands = {approval.signer: _commands(approval, directory, ceremony.request) for approval in approvals}
     if arguments.json:
-        rows = [{"signer": each.signer, "key": each.key.id, **commands[each.signer]} for each in approvals]
-        print_json({"done": True, "approvals": rows, "warnings": known.warnings})
+        rows = [
+            {"signer": approval.signer, "key": approval.key.id, **commands[approval.signer]}
+            for approval in approvals
+        ]
+        print_json({"done": True, "approvals": rows, "warnings": trust_context.warnings})
         return ExitCode.DONE
     screen = Screen(sys.stdout)
-    screen.say(Severity.PROVED, f"{as_word(directory)} has the approvals of {names_text(commands)}.")
-    for warning in (*known.warnings, "Other tools are content with one: they know no quorum, and no demo."):
+    screen.say(Severity.PROVED, f"{shell_quote(directory)} has the approvals of {names_text(commands)}.")
+    for warning in (
+        *trust_context.warnings,
+        "Other tools are content with one: they know no quorum, and no demo.",
+    ):
         screen.say(Severity.WARNING, warning)
-    screen.say(*revocations_line(known, at=at))
+    screen.say(*revocations_line(trust_context, at=at))
     for name, own in commands.items():
         screen.command(f"Check {name}'s:", next(iter(own.values())))
     return ExitCode.DONE
 
 
 def _open(
-    path: str, known: TrustContext, *, allow_demo: bool, at: datetime
+    path: str, trust_context: TrustContext, *, allow_demo: bool, at: datetime
 ) -> tuple[Ceremony, list[SignedApproval]]:
     """Refuse all but a release that stands: to other tools, an approval is for good."""
     with explaining(
-        organisation=known.trust.organisation, document=path, kind="a bundle", now=at, wanted="a release"
+        organisation=trust_context.trust.organisation,
+        document=path,
+        kind="a bundle",
+        now=at,
+        wanted="a release",
     ):
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
-        commit = open_whole_release(data, known.trust, status=known.status, at=at, allow_break_glass=True)
+        commit = open_whole_release(
+            data, trust_context.trust, status=trust_context.status, at=at, allow_break_glass=True
+        )
         ceremony = commit.ceremony
         require(allow_demo or not is_demo(ceremony.policy), "release.demo")
     if ceremony.until is not None:
@@ -88,7 +100,7 @@ def _write(directory: str, approvals: list[SignedApproval]) -> None:
     try:
         Path(directory).mkdir()  # new, so that it never has those of two releases
     except OSError as error:
-        reason = f"{as_word(directory)} cannot be made: {error.strerror}"
+        reason = f"{shell_quote(directory)} cannot be made: {error.strerror}"
         raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None
     for files in (files_for_cosign(approvals), *map(bare_files, approvals)):
         for name, data in files.items():
@@ -97,15 +109,15 @@ def _write(directory: str, approvals: list[SignedApproval]) -> None:
 
 def _commands(approval: SignedApproval, directory: str, request: Request) -> dict[str, str]:
     """Return the commands that check an approval, by their programs."""
-    name, base = approval.signer, as_word(str(Path(directory, approval.signer)))
+    name, base = approval.signer, shell_quote(str(Path(directory, approval.signer)))
     if not approval.key.is_plain:
         signer = f"-f {base}.signers -I {name} -n {STATEMENT_NAMESPACE}"
         return {"ssh-keygen": f"ssh-keygen -Y verify {signer} -s {base}.sig <{base}.signed"}
     key, images = f"--key {base}.pub --insecure-ignore-tlog", images_in(request.artifacts)
     if images:
-        cosign = f"cosign verify {key} -- {as_word(images[0].pinned)}"
+        cosign = f"cosign verify {key} -- {shell_quote(images[0].pinned)}"
     else:  # without the variable, cosign reads no file of more than 128 MB
-        said = f"--type {Approval.TYPE} --bundle {base}.sigstore.json -- {as_word(request.artifacts[0].name)}"
+        said = f"--type {Approval.TYPE} --bundle {base}.sigstore.json -- {shell_quote(request.artifacts[0].name)}"
         cosign = f"COSIGN_MAX_ATTACHMENT_SIZE=8GB cosign verify-blob-attestation {key} {said}"
     openssl = f"openssl dgst -sha256 -verify {base}.pub -signature {base}.sig {base}.signed"
     if approval.key.scheme is Scheme.ED25519:

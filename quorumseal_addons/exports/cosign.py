@@ -6,25 +6,25 @@ from typing import Final
 from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 
 
-def write_cosign_script(demand: SignatureRequirement) -> str:
+def write_cosign_script(requirement: SignatureRequirement) -> str:
     """Return a shell script that asks cosign about each key, and counts people.
 
     All of it is one group of commands, so a shell refuses a script that was cut off.
     """
     asked = "".join(
         f"signed {name} <<'KEY'\n{key.to_pem().decode()}KEY\n"
-        for name, keys in demand.keys.items()
+        for name, keys in requirement.keys.items()
         for key in keys
     )
     needs = "".join(
-        f"need {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in demand.groups
+        f"need {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in requirement.groups
     )
-    said = ",".join(f'"{name}":"{value}"' for name, value in demand.signed_fields.items())
+    said = ",".join(f'"{name}":"{value}"' for name, value in requirement.signed_fields.items())
     return _SCRIPT.format(
-        remarks=commented(demand.remarks),
-        image_type=demand.image_type,
-        file_type=demand.file_type,
-        bundle="files" if demand.by_release_key else "$1",
+        remarks=commented(requirement.remarks),
+        image_type=requirement.image_type,
+        file_type=requirement.file_type,
+        bundle="files" if requirement.by_release_key else "$1",
         said=said.replace(".", r"\."),
         envelope=_ENVELOPE,
         asked=asked,

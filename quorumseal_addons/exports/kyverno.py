@@ -13,26 +13,26 @@ _DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
 """Its name in the library by which Kyverno reads references."""
 
 
-def write_kyverno_policy(demand: SignatureRequirement, images: Sequence[str]) -> str:
+def write_kyverno_policy(requirement: SignatureRequirement, images: Sequence[str]) -> str:
     """Return a policy for all images in some repositories."""
-    within = "" if demand.by_release_key else "notes."
+    within = "" if requirement.by_release_key else "notes."
     keys = {
         f"{name}/{number}" if number else name: key
-        for name, held in demand.keys.items()
+        for name, held in requirement.keys.items()
         for number, key in enumerate(held)
     }
     return _POLICY.format(
-        remarks=commented((*demand.remarks, *(() if demand.by_release_key else _COUNTED_TOGETHER))),
-        name=demand.product.replace("_", "-"),
+        remarks=commented((*requirement.remarks, *(() if requirement.by_release_key else _COUNTED_TOGETHER))),
+        name=requirement.product.replace("_", "-"),
         images=" ||\n".join(map(_match, images)),
         attestors="".join(
             _ATTESTOR.format(name=name, key=indent(key.to_pem().decode().strip(), " " * 12))
             for name, key in keys.items()
         ),
-        type=demand.image_type,
+        type=requirement.image_type,
         keys=_listed(keys),
         fields="".join(
-            _FIELD.format(name=within + name, value=said) for name, said in demand.signed_fields.items()
+            _FIELD.format(name=within + name, value=said) for name, said in requirement.signed_fields.items()
         ),
         validations="".join(
             _VALIDATION.format(
@@ -41,7 +41,7 @@ def write_kyverno_policy(demand: SignatureRequirement, images: Sequence[str]) ->
                 names=_listed(group.people),
                 people=", ".join(group.people),
             )
-            for group in demand.groups
+            for group in requirement.groups
         ),
     )
 

@@ -11,18 +11,18 @@ _NO_PRODUCT: Final = "- for which of its products the release key signed."
 
 
 def write_openshift_policy(
-    demand: SignatureRequirement,
+    requirement: SignatureRequirement,
     images: Sequence[str],
     *,
     any_tag: bool = False,
     mirror_of: str | None = None,
 ) -> str:
     """Return a policy for each repository. OpenShift makes of them what podman reads, on every node."""
-    return commented((*demand.remarks, _NO_PRODUCT)) + "---\n".join(
+    return commented((*requirement.remarks, _NO_PRODUCT)) + "---\n".join(
         _POLICY.format(
-            name=demand.product.replace("_", "-") + (f"-{number}" if number else ""),
+            name=requirement.product.replace("_", "-") + (f"-{number}" if number else ""),
             image=image,
-            key=encode_base64(demand.release_key.to_pem()),
+            key=encode_base64(requirement.release_key.to_pem()),
             identity=_identity(image, any_tag, mirror_of),
         )
         for number, image in enumerate(images)

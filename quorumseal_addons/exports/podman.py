@@ -15,7 +15,7 @@ PODMAN_REMARKS: Final = (
 
 
 def write_podman_policy(
-    demand: SignatureRequirement,
+    requirement: SignatureRequirement,
     images: Sequence[str],
     *,
     any_tag: bool = False,
@@ -25,7 +25,7 @@ def write_podman_policy(
 
     A signature names the image with its tag.  So by default an old release does not pass under a new tag.
     """
-    signed = {"type": "sigstoreSigned", "keyData": encode_base64(demand.release_key.to_pem())}
+    signed = {"type": "sigstoreSigned", "keyData": encode_base64(requirement.release_key.to_pem())}
     scopes = {image: [signed | _identity(image, any_tag, mirror_of)] for image in images}
     return json.dumps({"default": [{"type": "reject"}], "transports": {"docker": scopes}}, indent=2) + "\n"
 

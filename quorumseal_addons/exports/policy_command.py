@@ -18,7 +18,7 @@ from quorumseal.proofs.strict_json.values import instant_text
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.openshift import write_openshift_policy
@@ -62,23 +62,25 @@ def run(arguments: Namespace) -> int:
     mirror_of = arguments.mirror_of and _read_repository(arguments.mirror_of)
     organisation, policy, blocked = _read_policy(arguments)
     by_release_key = arguments.release_key or tool in _COMPARING_NAMES
-    demand = make_demand(organisation, policy, arguments.product, blocked, by_release_key=by_release_key)
+    requirement = make_demand(organisation, policy, arguments.product, blocked, by_release_key=by_release_key)
     if tool in _COMPARING_NAMES:
-        text = _COMPARING_NAMES[tool](demand, images, any_tag=arguments.any_tag, mirror_of=mirror_of)
+        text = _COMPARING_NAMES[tool](requirement, images, any_tag=arguments.any_tag, mirror_of=mirror_of)
     else:
-        text = write_kyverno_policy(demand, images) if images else write_cosign_script(demand)
+        text = write_kyverno_policy(requirement, images) if images else write_cosign_script(requirement)
     replace_file(arguments.to, text.encode())
     if arguments.json:
         renew = instant_text(policy.expires)
         print_json({"done": True, "file": arguments.to, "policy": policy.digest, "renew": renew})
     else:
-        _draw(demand, tool, arguments.to)
+        _draw(requirement, tool, arguments.to)
     return ExitCode.DONE
 
 
-def _draw(demand: SignatureRequirement, tool: str, path: str) -> None:
-    screen, what = Screen(sys.stdout), "release key" if demand.by_release_key else "quorum"
-    screen.say(Severity.PROVED, f"With {as_word(path)}, {tool} demands the {what} of {demand.product}.")
+def _draw(requirement: SignatureRequirement, tool: str, path: str) -> None:
+    screen, what = Screen(sys.stdout), "release key" if requirement.by_release_key else "quorum"
+    screen.say(
+        Severity.PROVED, f"With {shell_quote(path)}, {tool} demands the {what} of {requirement.product}."
+    )
     screen.say(Severity.UNKNOWN, "It knows no versions, and hears of no revocation.")
     for remark in PODMAN_REMARKS if tool == "podman" else ():  # JSON has no comments
         screen.say(Severity.FACT, remark)
@@ -88,7 +90,7 @@ def _draw(demand: SignatureRequirement, tool: str, path: str) -> None:
 def _read_repository(text: str) -> str:
     reference = read_reference(text)
     if reference.tag or reference.digest:
-        _refuse(f"{as_word(text)} is one image: name its repository, without tag and digest")
+        _refuse(f"{shell_quote(text)} is one image: name its repository, without tag and digest")
     return str(reference)
 
 
@@ -101,13 +103,20 @@ def _read_policy(arguments: Namespace) -> tuple[str, Policy, frozenset[str]]:
             _refuse("No agent is installed, so it needs --trust")
         with open_host(arguments) as host, host.log() as (state, _):
             return state.root.organisation, state.policy, state.blocked
-    known, at = gather_knowledge(arguments.trust, arguments.status, offline=False), datetime.now(UTC)
-    with explaining(organisation=known.trust.organisation, document=arguments.status or "status", now=at):
-        if known.status is None:
+    trust_context, at = gather_knowledge(arguments.trust, arguments.status, offline=False), datetime.now(UTC)
+    with explaining(
+        organisation=trust_context.trust.organisation, document=arguments.status or "status", now=at
+    ):
+        if trust_context.status is None:
             raise QuorumsealError("status.missing")
-        check_fresh(known.status, known.trust, at=at)  # an old policy would count people who have left
-        require(known.trust.oldest_policy in (None, *known.status.policy.lineage), "policy.too_old")
-    return known.trust.organisation, known.status.policy, frozenset()
+        check_fresh(
+            trust_context.status, trust_context.trust, at=at
+        )  # an old policy would count people who have left
+        require(
+            trust_context.trust.oldest_policy in (None, *trust_context.status.policy.lineage),
+            "policy.too_old",
+        )
+    return trust_context.trust.organisation, trust_context.status.policy, frozenset()
 
 
 def _refuse(reason: str) -> NoReturn:

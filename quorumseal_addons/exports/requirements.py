@@ -104,9 +104,7 @@ def commented(lines: Sequence[str]) -> str:
 def _release_key(
     policy: Policy, product: str
 ) -> tuple[tuple[SignerGroup, ...], dict[str, tuple[PublicKey, ...]]]:
-    keys = tuple(
-        filter(None, (load_key(each.key) for each in policy.release_keys if product in each.products))
-    )
+    keys = tuple(filter(None, (load_key(key.key) for key in policy.release_keys if product in key.products)))
     if not keys:
         reason = f"The policy has no release key for {product}"
         raise UserFacingError(
@@ -121,23 +119,27 @@ def _quorum(
     rule = policy.find_rule(Action.RELEASE, product)
     if rule is None:
         raise UserFacingError("usage.arguments", f"The policy has no product {product}", "Check its name.")
-    roles = {need.role for need in rule.quorum}
+    roles = {requirement.role for requirement in rule.quorum}
     # A machine that may ask has no seat (C4).
     seated = [
-        each
-        for each in policy.signers
-        if each.roles & roles and not (each.machine and each.roles & rule.requesters)
+        signer
+        for signer in policy.signers
+        if signer.roles & roles and not (signer.machine and signer.roles & rule.requesters)
     ]
-    listed = {each.name: [load_key(key) for key in each.keys if key.id not in blocked] for each in seated}
+    listed = {
+        signer.name: [load_key(key) for key in signer.keys if key.id not in blocked] for signer in seated
+    }
     if uncounted := sorted(
         name for name, keys in listed.items() if not all(key and key.is_plain for key in keys)
     ):
         reason = f"Other tools cannot count {names_text(uncounted)}, who sign with security keys or passkeys"
         raise UserFacingError("export.not_countable", reason, "Demand the release key: add --release-key.")
     keys = {name: tuple(filter(None, listed[name])) for name in sorted(listed) if listed[name]}
-    members = {role: {each.name for each in seated if role in each.roles} & keys.keys() for role in roles}
+    members = {
+        role: {signer.name for signer in seated if role in signer.roles} & keys.keys() for role in roles
+    }
     groups = tuple(_group_roles(rule.quorum, members))
-    if short := next((each for each in groups if len(each.people) < each.count), None):
+    if short := next((group for group in groups if len(group.people) < group.count), None):
         reason = f"Without blocked keys, too few people are left for {short.roles}"
         raise UserFacingError("export.unreachable", reason, "Export it once they have new keys.")
     return groups, keys
@@ -152,10 +154,20 @@ def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[st
         for needs in combinations(quorum, size):
             people = set(members[needs[0].role])
             for _ in needs:
-                people = people.union(*(members[each.role] for each in needs if members[each.role] & people))
+                people = people.union(
+                    *(
+                        members[requirement.role]
+                        for requirement in needs
+                        if members[requirement.role] & people
+                    )
+                )
             # Else the group falls into parts without a common member, which demand the same.
-            if size == 1 or all(members[each.role] & people for each in needs):
-                roles = names_text([each.role for each in needs], limit=size) + " together" * (size > 1)
+            if size == 1 or all(members[requirement.role] & people for requirement in needs):
+                roles = names_text([requirement.role for requirement in needs], limit=size) + " together" * (
+                    size > 1
+                )
                 yield SignerGroup(
-                    roles=roles, count=sum(each.threshold for each in needs), people=tuple(sorted(people))
+                    roles=roles,
+                    count=sum(requirement.threshold for requirement in needs),
+                    people=tuple(sorted(people)),
                 )

@@ -28,12 +28,16 @@ class SignedApproval(Frozen):
 
 def approvals_of(ceremony: Ceremony, entries: Iterable[Entry]) -> list[SignedApproval]:
     """Return the last approval of each person who did not reject; the entries begin with the request."""
-    rejecting = {each.decision.signer for each in ceremony.decisions if isinstance(each.decision, Rejection)}
+    rejecting = {
+        decision.decision.signer
+        for decision in ceremony.decisions
+        if isinstance(decision.decision, Rejection)
+    }
     found = {
-        each.decision.signer: SignedApproval(
-            signer=each.decision.signer, key=key, envelope=read_body(entry, Envelope)
+        decision.decision.signer: SignedApproval(
+            signer=decision.decision.signer, key=key, envelope=read_body(entry, Envelope)
         )
-        for each, entry in zip(ceremony.decisions, [*entries][1:], strict=False)
-        if isinstance(each.decision, Approval) and (key := load_key(each.key))
+        for decision, entry in zip(ceremony.decisions, [*entries][1:], strict=False)
+        if isinstance(decision.decision, Approval) and (key := load_key(decision.key))
     }
     return [found[name] for name in sorted(found.keys() - rejecting)]

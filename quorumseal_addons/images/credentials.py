@@ -33,8 +33,8 @@ def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> Reg
     names = [_HUB[host]] if host in _HUB else [host, f"https://{host}"]
     for file in _login_files(environment):
         for name in names:
-            if login := _read_login(file, name):
-                return login
+            if credentials := _read_login(file, name):
+                return credentials
     return None
 
 

@@ -64,7 +64,7 @@ def _list_settings(platform: Platform) -> tuple[dict[str, str], ...]:
 
 
 def _list_changes(previous: Platform, now: Platform) -> Iterator[str]:
-    had, has = ({layer.digest for layer in each.layers} for each in (previous, now))
+    had, has = ({layer.digest for layer in platform.layers} for platform in (previous, now))
     if added := [layer for layer in now.layers if layer.digest not in had]:
         size = size_text(sum(layer.size for layer in added))
         yield f"new layers: {len(added)} of {len(now.layers)}, {size}"

@@ -34,16 +34,16 @@ _MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
 def describe_all(wanted: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
     """An image is called by its path; where two share that, by registry and path."""
     end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
-    for each in wanted:
+    for image_query in wanted:
         with suppress(ImageError):
-            paths[read_reference(each.address).repository] += 1
-    for each in wanted:
+            paths[read_reference(image_query.address).repository] += 1
+    for query in wanted:
         try:
-            reference = read_reference(each.address)
+            reference = read_reference(query.address)
             name = reference.full_path if paths[reference.repository] > 1 else reference.repository
             seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
-            allowlist = None if each.fetch is None else Allowlist(prefixes=each.fetch)
-            yield _describe(reference, allowlist, each.name or name, each.before, seconds)
+            allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
+            yield _describe(reference, allowlist, query.name or name, query.before, seconds)
         except ImageError as error:
             trouble = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
             yield ImageDescription(trouble=trouble)
@@ -56,8 +56,8 @@ def _describe(
     image = inspect_image(repository, reference.wanted)
     artifacts = requested_image(reference, image, name).subjects
     try:
-        for each in artifacts:
-            check_artifact_name(each.name).encode()
+        for subject in artifacts:
+            check_artifact_name(subject.name).encode()
     except (FormatError, UnicodeError):
         raise ImageError("image.malformed", "one of its platforms has a name that no system has") from None
     if before and before != image.digest:

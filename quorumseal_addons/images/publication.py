@@ -106,69 +106,84 @@ class RegistryExporter:
                 "image-signatures",
                 publish=self._attach_signatures,
                 withdraw=partial(self._withdraw, _SIGNATURES),
-                edition=lambda state, case: " ".join(each.id for each in _release_keys(state, case)),
+                edition=lambda state, ceremony_state: " ".join(
+                    key.id for key in _release_keys(state, ceremony_state)
+                ),
             ),
         )
 
-    def _images_here(self, case: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
+    def _images_here(self, ceremony_state: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
         """The requester chose the addresses, so the login is used only where the settings say."""
-        for image in images_in(case.request.artifacts):
+        for image in images_in(ceremony_state.request.artifacts):
             if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
-    def _attach_approvals(self, case: CeremonyState) -> None:
-        mark = {_APPROVALS: case.request.digest}
+    def _attach_approvals(self, ceremony_state: CeremonyState) -> None:
+        mark = {_APPROVALS: ceremony_state.request.digest}
         with self._writing:
-            for image, repository in self._images_here(case):
-                bundle = self._host.published(case.request.digest).bundle
+            for image, repository in self._images_here(ceremony_state):
+                bundle = self._host.published(ceremony_state.request.digest).bundle
                 push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=mark)
-                for each in approvals_of(case.ceremony, (logged.entry for logged in case.chain)):
-                    if each.key.is_plain:
-                        envelope = canonical_json(each.envelope.to_json())
+                for approval in approvals_of(
+                    ceremony_state.ceremony, (logged.entry for logged in ceremony_state.chain)
+                ):
+                    if approval.key.is_plain:
+                        envelope = canonical_json(approval.envelope.to_json())
                         push_attachment(
-                            repository, image.digest, BUNDLE, each.bundle, annotations=_CONTENT | mark
+                            repository, image.digest, BUNDLE, approval.bundle, annotations=_CONTENT | mark
                         )
                         add_signature(
                             repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | mark, suffix="att"
                         )
 
-    def _attach_signatures(self, case: CeremonyState) -> None:
+    def _attach_signatures(self, ceremony_state: CeremonyState) -> None:
         with self._host.log() as (state, _):
-            keys = _release_keys(state, case)
-        if not keys or not any(self._images_here(case)):
+            keys = _release_keys(state, ceremony_state)
+        if not keys or not any(self._images_here(ceremony_state)):
             return
-        signed, mark = self._wait_for_signatures(case, keys), {_SIGNATURES: case.request.digest}
+        signed, mark = (
+            self._wait_for_signatures(ceremony_state, keys),
+            {_SIGNATURES: ceremony_state.request.digest},
+        )
         with self._writing:
-            for image, repository in self._images_here(case):
+            for image, repository in self._images_here(ceremony_state):
                 bundle = signed[image.uri].bundle.encode()
                 push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | mark)
-                for each in signed[image.uri].signatures:
-                    annotations = mark | {_SIGNATURE: each.signature}
-                    add_signature(repository, each.digest, _SIMPLE, each.payload.encode(), annotations)
+                for signature in signed[image.uri].signatures:
+                    annotations = mark | {_SIGNATURE: signature.signature}
+                    add_signature(
+                        repository, signature.digest, _SIMPLE, signature.payload.encode(), annotations
+                    )
 
-    def _wait_for_signatures(self, case: CeremonyState, keys: Sequence[Key]) -> dict[str, _SignedImage]:
+    def _wait_for_signatures(
+        self, ceremony_state: CeremonyState, keys: Sequence[Key]
+    ) -> dict[str, _SignedImage]:
         """A key at hand signs within moments.  What a dropped key signed may still lie there."""
-        end = time.monotonic() + (0 if case.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS)
-        self._awaited.add(case.request.digest)
+        end = time.monotonic() + (
+            0 if ceremony_state.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS
+        )
+        self._awaited.add(ceremony_state.request.digest)
         while True:
-            data = dict(self._host.published(case.request.digest).beside).get(_SIGNED_IMAGES)
+            data = dict(self._host.published(ceremony_state.request.digest).beside).get(_SIGNED_IMAGES)
             signed = (
                 [*map(_SignedImage.read, FieldReader(json.loads(data)).objects("images"))] if data else []
             )
             if signed and any(map(signed[0].signatures[0].is_by, keys)):
-                self._awaited.discard(case.request.digest)
-                return {each.uri: each for each in signed}
+                self._awaited.discard(ceremony_state.request.digest)
+                return {image.uri: image for image in signed}
             if time.monotonic() >= end:
                 reason = "the release key has not signed it yet"
                 raise UserFacingError("image.unsigned", reason, "Once it has, its signatures are attached.")
             time.sleep(0.1)
 
-    def _withdraw(self, outlet: str, case: CeremonyState) -> None:
+    def _withdraw(self, outlet: str, ceremony_state: CeremonyState) -> None:
         """A registry that deletes nothing, or is away, must not keep anything else from being withdrawn."""
-        mark, failures = {outlet: case.request.digest}, []
+        mark, failures = {outlet: ceremony_state.request.digest}, []
         with self._writing:
-            for image, repository in self._images_here(case):
-                steps = [partial(remove_signatures, repository, digest_text(each)) for each in image.subjects]
+            for image, repository in self._images_here(ceremony_state):
+                steps = [
+                    partial(remove_signatures, repository, digest_text(subject)) for subject in image.subjects
+                ]
                 steps += [
                     partial(remove_attachments, repository, image.digest, each)
                     for each in (BUNDLE, BUNDLE_TYPE)
@@ -182,5 +197,5 @@ class RegistryExporter:
             raise failures[0]
 
 
-def _release_keys(state: LogState, case: CeremonyState) -> list[Key]:
-    return [each.key for each in state.policy.release_keys if case.request.product in each.products]
+def _release_keys(state: LogState, ceremony_state: CeremonyState) -> list[Key]:
+    return [key.key for key in state.policy.release_keys if ceremony_state.request.product in key.products]

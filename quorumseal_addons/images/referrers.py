@@ -210,6 +210,6 @@ def remove_signatures(repository: Repository, image: str, annotations: Mapping[s
 
 
 def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:
-    files = {"type": "layers", "diff_ids": [digest_in(each) for each in layers]}
+    files = {"type": "layers", "diff_ids": [digest_in(layer) for layer in layers]}
     config = _json({"architecture": "", "os": "", "config": {}, "rootfs": files})
     return _document(MANIFEST, config=_push_blob(repository, config, CONFIG), layers=layers)

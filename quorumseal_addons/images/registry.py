@@ -120,12 +120,12 @@ class Repository:
 
     def find_manifest(self, wanted: str) -> FetchedManifest | None:
         """Return the manifest or index of a tag or digest, or None if there is none."""
-        answer = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
-        if answer.status == _MISSING:
+        response = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
+        if response.status == _MISSING:
             return None
-        self._check_status(answer, _OK)
+        self._check_status(response, _OK)
         found = FetchedManifest(
-            data=answer.body, media_type=answer.headers.get("content-type", "").partition(";")[0]
+            data=response.body, media_type=response.headers.get("content-type", "").partition(";")[0]
         )
         self._check_digest(found.data, wanted)
         return found
@@ -138,12 +138,12 @@ class Repository:
 
     def fetch_blob(self, digest: str) -> bytes:
         """Return a short blob, such as a configuration."""
-        answer = self._call("GET", f"blobs/{digest}")
-        if answer.status == _MISSING:
+        response = self._call("GET", f"blobs/{digest}")
+        if response.status == _MISSING:
             raise ImageError("image.unknown", f"{self} does not have {digest}, which its image names")
-        self._check_status(answer, _OK)
-        self._check_digest(answer.body, digest)
-        return answer.body
+        self._check_status(response, _OK)
+        self._check_digest(response.body, digest)
+        return response.body
 
     def copy_layer(self, digest: str, size: int, write: Callable[[bytes], object]) -> None:
         """Write a layer piece by piece; refuse other bytes, after they were written."""
@@ -155,8 +155,8 @@ class Repository:
             written += len(piece)
             write(piece)
 
-        answer = self._call("GET", f"blobs/{digest}", most_bytes=size, write=copy)
-        self._check_status(answer, _OK)
+        response = self._call("GET", f"blobs/{digest}", most_bytes=size, write=copy)
+        self._check_status(response, _OK)
         if f"sha256:{hashed.hexdigest()}" != digest or written != size:
             raise ImageError("image.other_bytes", f"{self} sent other bytes than those of {digest}")
 
@@ -177,11 +177,11 @@ class Repository:
 
     def delete_manifest(self, digest: str) -> None:
         """Delete a manifest, and look whether it is gone; many registries refuse that."""
-        answer = self._call("DELETE", f"manifests/{digest}")
+        response = self._call("DELETE", f"manifests/{digest}")
         if self.find_manifest(digest) is not None:
             raise ImageError(
                 "image.kept",
-                f"{self} does not delete {digest} (status {answer.status})",
+                f"{self} does not delete {digest} (status {response.status})",
                 "Allow deletion there, or delete it with the registry's own tools.",
             )
 
@@ -189,16 +189,16 @@ class Repository:
         """Return the manifests that refer to a digest, or None if the registry has no such list."""
         place, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
         for _ in range(_MAX_PAGES):
-            answer = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
-            if answer.status not in _NO_SUCH_CALL:  # it may have a list: approvals in there would stay
-                self._check_status(answer, _OK)
-            if answer.status != _OK or not answer.headers.get("content-type", "").startswith(INDEX):
+            response = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
+            if response.status not in _NO_SUCH_CALL:  # it may have a list: approvals in there would stay
+                self._check_status(response, _OK)
+            if response.status != _OK or not response.headers.get("content-type", "").startswith(INDEX):
                 return None
-            read += len(answer.body)
+            read += len(response.body)
             if read > MAX_LIST_BYTES:
                 break
-            found += objects_in(read_object(read_json(answer.body)), "manifests")
-            more = _NEXT.match(answer.headers.get("link", ""))
+            found += objects_in(read_object(read_json(response.body)), "manifests")
+            more = _NEXT.match(response.headers.get("link", ""))
             if more is None:
                 return found
             place = more[1]
@@ -221,13 +221,13 @@ class Repository:
     ) -> HttpResponse:
         """Call the registry, and log in if it asks for it; ``write`` gets the body of a good answer."""
         url = self._join(self._base, place)
-        answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
-        if answer.status == _UNAUTHORISED:
+        response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
+        if response.status == _UNAUTHORISED:
             if method == "DELETE":  # not before: some refuse a login that asks for more than they know
                 self._actions = "pull,push,delete"
-            self._authorization = self._log_in(answer.headers.get("www-authenticate", ""))
-            answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
-        return answer
+            self._authorization = self._log_in(response.headers.get("www-authenticate", ""))
+            response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
+        return response
 
     def _follow_redirects(
         self,
@@ -243,45 +243,45 @@ class Repository:
             address = self._address(url)
             own = {"Authorization": self._authorization} if self._authorization else {}
             said = {**headers, **(own if self._is_own(address) else {})}
-            answer = self._send(method, address, said, body, most_bytes, write)
-            if answer.status == _UNAUTHORISED and not self._is_own(address):
+            response = self._send(method, address, said, body, most_bytes, write)
+            if response.status == _UNAUTHORISED and not self._is_own(address):
                 raise ImageError(
                     "image.unreachable",
                     f"{self.host} leads to {address.host}, which asks for a login, and gets none",
                 )
-            if answer.status not in REDIRECTS or method not in ("GET", "HEAD"):
-                return answer
-            url = self._join(url, answer.headers.get("location", ""))
+            if response.status not in REDIRECTS or method not in ("GET", "HEAD"):
+                return response
+            url = self._join(url, response.headers.get("location", ""))
         raise ImageError("image.unreachable", f"{self.host} sends its readers round in circles")
 
     def _send(
         self,
         method: str,
-        address: HttpUrl,
+        url: HttpUrl,
         headers: Mapping[str, str],
         body: bytes | None,
         most_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpResponse:
-        client = replace(self._client(), check_address=partial(self._check_address, address))
+        client = replace(self._client(), check_address=partial(self._check_address, url))
         try:
             if write is None:
-                return client.call(method, address, headers, body, max_bytes=most_bytes)
+                return client.call(method, url, headers, body, max_bytes=most_bytes)
             client = replace(
                 client,
                 seconds=min(client.seconds, _MAX_SILENT_SECONDS),
                 min_bytes_per_second=_MIN_BYTES_PER_SECOND,
             )
-            with client.open(method, address, headers, body) as (answer, pieces):
-                for piece in pieces if answer.status == _OK else ():
+            with client.open(method, url, headers, body) as (response, pieces):
+                for piece in pieces if response.status == _OK else ():
                     most_bytes -= len(piece)
                     if most_bytes < 0:
                         raise HttpRequestError("it sends more bytes than the image says")
                     write(piece)
-            return answer
+            return response
         except HttpRequestError as reason:
             raise ImageError(
-                "image.unreachable", f"{address.host} does not answer as a registry: {reason}"
+                "image.unreachable", f"{url.host} does not answer as a registry: {reason}"
             ) from None
 
     def _join(self, base: str, place: str) -> str:
@@ -299,9 +299,9 @@ class Repository:
             raise ImageError("image.unreachable", f"{self.host} leads to {address.host}, which is not https")
         return address
 
-    def _is_own(self, address: HttpUrl) -> bool:
+    def _is_own(self, url: HttpUrl) -> bool:
         own = self._address(self._base)
-        return (address.secure, address.host, address.port) == (own.secure, own.host, own.port)
+        return (url.secure, url.host, url.port) == (own.secure, own.host, own.port)
 
     def _check_address(self, server: HttpUrl, ip: str) -> None:
         """Refuse an IP address of the registry, or of a server to which the registry has referred us.
@@ -320,8 +320,8 @@ class Repository:
     def _log_in(self, challenge: str) -> str:
         """Return the Authorization header for a registry that asks for a login."""
         scheme, _, rest = challenge.partition(" ")
-        login, asked = self._login(self.host), dict(_CHALLENGE.findall(rest))
-        basic = f"{login.user}:{login.password}" if login and login.user else ""
+        credentials, asked = self._login(self.host), dict(_CHALLENGE.findall(rest))
+        basic = f"{credentials.user}:{credentials.password}" if credentials and credentials.user else ""
         encoded = f"Basic {b64encode(basic.encode()).decode()}" if basic else ""
         if scheme.lower() == "basic" and encoded:
             return encoded
@@ -332,34 +332,34 @@ class Repository:
             "service": asked.get("service", ""),
         }
         realm = self._address(asked["realm"])
-        if login and login.token:
+        if credentials and credentials.token:
             form = {
                 **query,
                 "grant_type": "refresh_token",
-                "refresh_token": login.token,
+                "refresh_token": credentials.token,
                 "client_id": "quorumseal",
             }
             headers = {"Content-Type": "application/x-www-form-urlencoded"}
-            answer = self._send("POST", realm, headers, urlencode(form).encode())
+            response = self._send("POST", realm, headers, urlencode(form).encode())
         else:
             url = asked["realm"] + ("&" if "?" in asked["realm"] else "?") + urlencode(query)
-            answer = self._send(
+            response = self._send(
                 "GET", self._address(url), {"Authorization": encoded} if encoded else {}, None
             )
-        if answer.status != _OK:
+        if response.status != _OK:
             raise self._login_refused()
-        said = read_object(read_json(answer.body))
+        said = read_object(read_json(response.body))
         token = said.get("token") or said.get("access_token")
         if not isinstance(token, str) or not token.isascii() or not token.isprintable():
             raise self._login_refused()
         return f"Bearer {token}"
 
-    def _check_status(self, answer: HttpResponse, status: int) -> HttpResponse:
-        if answer.status in (_UNAUTHORISED, _FORBIDDEN):
+    def _check_status(self, response: HttpResponse, status: int) -> HttpResponse:
+        if response.status in (_UNAUTHORISED, _FORBIDDEN):
             raise self._login_refused()
-        if answer.status != status:
-            raise ImageError("image.unreachable", f"{self} answers with status {answer.status}")
-        return answer
+        if response.status != status:
+            raise ImageError("image.unreachable", f"{self} answers with status {response.status}")
+        return response
 
     def _login_refused(self) -> ImageError:
         may = "change" if "push" in self._actions else "read"

@@ -28,15 +28,15 @@ MAX_VERIFICATION_SECONDS: Final = 20.0
 _IN_REGISTRY: Final = "the bundle in the registry"
 
 
-def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> VerificationResult:
+def judge_image(address: str, trust_context: TrustContext, options: VerifyOptions) -> VerificationResult:
     """Each person who may push can attach anything, so each bundle is judged alone."""
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
     digest = repository.fetch_manifest(reference.wanted).digest
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
-    if demands.bundle is not None:
-        with explaining(organisation=known.trust.organisation, document=demands.bundle):
-            bundles = [read_bytes(demands.bundle, MAX_DOCUMENT_BYTES)]
+    if options.bundle is not None:
+        with explaining(organisation=trust_context.trust.organisation, document=options.bundle):
+            bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
     error: UserFacingError = ImageError(
         "bundle.missing",
         "its registry has no bundle for it",
@@ -44,7 +44,7 @@ def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> Ve
     )
     for data in bundles:
         try:
-            return _judge_by(data, address, digest, known, demands)
+            return _judge_by(data, address, digest, trust_context, options)
         except UserFacingError as refused:
             # Rubbish beside a bundle must not hide that its release is revoked.
             error = error if error.code.startswith("release.") else refused
@@ -52,40 +52,42 @@ def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> Ve
 
 
 def _judge_by(
-    data: bytes, address: str, digest: str, known: TrustContext, demands: VerifyOptions
+    data: bytes, address: str, digest: str, trust_context: TrustContext, options: VerifyOptions
 ) -> VerificationResult:
-    at, source = demands.at, demands.bundle or _IN_REGISTRY
-    question = VerificationInput(
+    at, source = options.at, options.bundle or _IN_REGISTRY
+    inputs = VerificationInput(
         files=(),
         needs_files=False,
-        product=demands.product,
-        version=demands.version,
-        allow_break_glass=demands.allow_break_glass,
+        product=options.product,
+        version=options.version,
+        allow_break_glass=options.allow_break_glass,
     )
     with explaining(
-        organisation=known.trust.organisation,
-        **known.hints,
-        document=demands.bundle or "bundle",
+        organisation=trust_context.trust.organisation,
+        **trust_context.hints,
+        document=options.bundle or "bundle",
         kind="a bundle",
         now=at,
-        wanted=wanted_text(question),
+        wanted=wanted_text(inputs),
         path="it",
     ):
-        release = verify(data, known.trust, question, status=known.status, at=at)
+        release = verify(data, trust_context.trust, inputs, status=trust_context.status, at=at)
         request = release.commit.ceremony.request
-        image, artifact = _match(request, read_reference(address), digest, renamed=demands.renamed)
-        if known.status is not None:
-            check_not_revoked(request, {each.digest.sha256 for each in image.subjects}, known.status, at)
-        if demands.bundle is not None and not demands.renamed:
-            check_bundle_name(demands.bundle, request)
+        image, artifact = _match(request, read_reference(address), digest, renamed=options.renamed)
+        if trust_context.status is not None:
+            check_not_revoked(
+                request, {subject.digest.sha256 for subject in image.subjects}, trust_context.status, at
+            )
+        if options.bundle is not None and not options.renamed:
+            check_bundle_name(options.bundle, request)
         verified = VerificationResult(
             files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
             bundle=source,
             release=replace(release, artifacts=(artifact,)),
-            known=known,
-            revocations_known_until=known.revocations_until(at),
+            known=trust_context,
+            revocations_known_until=trust_context.revocations_until(at),
         )
-        require(demands.allow_demo or not verified.is_demo, "release.demo")
+        require(options.allow_demo or not verified.is_demo, "release.demo")
     return verified
 
 
@@ -94,13 +96,13 @@ def _match(
 ) -> tuple[RequestedImage, Subject]:
     """Names count as those of files do: one image must not pass for another, nor an old one for a new one."""
     release = f"{request.product} {request.version}"
-    images = [(each, found) for each in images_in(request.artifacts) if (found := find_reference(each))]
-    alike = [each for each in images if _last_part(each[1]) == _last_part(asked)]
+    images = [(image, found) for image in images_in(request.artifacts) if (found := find_reference(image))]
+    alike = [image for image in images if _last_part(image[1]) == _last_part(asked)]
     best = max((_likeness(asked, approved) for _, approved in alike), default=None)
     called = [each for each in alike if _likeness(asked, each[1]) == best]
     is_clear = len({image.digest for image, _ in called}) == 1
     for image, approved in (*called, *images):
-        for artifact in (each for each in image.subjects if digest_text(each) == digest):
+        for artifact in (subject for subject in image.subjects if digest_text(subject) == digest):
             is_called = is_clear and (image, approved) in called
             is_honest = is_called and _is_honest(asked.tag, approved.tag, request.version)
             require(renamed or is_honest, "artifact.renamed", release=release, name=image.address)

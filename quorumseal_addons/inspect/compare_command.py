@@ -18,7 +18,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import look_of
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_name, as_word
+from quorumseal.terminal.untrusted_text import as_name, shell_quote
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
@@ -70,7 +70,7 @@ def run(arguments: Namespace) -> int:
 
 
 def _again(arguments: Namespace, option: str) -> str:
-    return " ".join(["quorumseal compare", option, *map(as_word, arguments.typed[1:])])
+    return " ".join(["quorumseal compare", option, *map(shell_quote, arguments.typed[1:])])
 
 
 def _show_change(paths: Sequence[str], arguments: Namespace, until: float) -> int:

@@ -20,7 +20,7 @@ _ROOM_FOR_COUNTS: Final = 40
 
 
 def alarm(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Severity.ALARM, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))
 
 
 def warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
@@ -37,21 +37,23 @@ def fact(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
 
 def place_finding(finding: Finding, where: str) -> Finding:
     """Say of which artifact or platform it is."""
-    return replace(finding, quotes=tuple(f"{where}: {each}" for each in finding.quotes) or (where,))
+    return replace(finding, quotes=tuple(f"{where}: {quote}" for quote in finding.quotes) or (where,))
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
     """Return the worst of each code, which counts what it leaves out: a flood must push nothing aside."""
     by_code = dict[str, list[Finding]]()
-    for each in sorted(findings, key=lambda each: each.mark.rank):
+    for each in sorted(findings, key=lambda finding: finding.mark.rank):
         by_code.setdefault(each.code, []).append(each)
     return [_merge(alike) for alike in by_code.values()]
 
 
 def _merge(alike: list[Finding]) -> Finding:
     worst = alike[0]
-    quotes = [*dict.fromkeys(quote for each in alike if each.says == worst.says for quote in each.quotes)]
-    others = len({each.says for each in alike}) - 1
+    quotes = [
+        *dict.fromkeys(quote for finding in alike if finding.says == worst.says for quote in finding.quotes)
+    ]
+    others = len({finding.says for finding in alike}) - 1
     counts = f" ({MAX_QUOTES} of {len(quotes):,} shown)" if len(quotes) > MAX_QUOTES else ""
     counts += f"; and {others:,} more like it" if others else ""
     says = worst.says[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.says
@@ -65,7 +67,7 @@ def _clean(text: str) -> str:
 
 def write_answer(findings: Iterable[Finding], **lists: Iterable[str]) -> bytes:
     """Return the answer of a confined process."""
-    rows = [[each.code, each.mark, each.says, *each.quotes] for each in findings]
+    rows = [[finding.code, finding.mark, finding.says, *finding.quotes] for finding in findings]
     return json.dumps([rows, {name: sorted(texts) for name, texts in lists.items()}]).encode()
 
 
@@ -82,6 +84,6 @@ def read_answer(answer: bytes) -> tuple[list[Finding], dict[str, list[str]]]:
         texts = {name: [str(each) for each in listed] for name, listed in lists.items()}
     except Exception as error:
         raise ValueError("the answer is damaged") from error
-    if any(each.mark in (Severity.PROVED, Severity.WAITING) for each in findings):
+    if any(finding.mark in (Severity.PROVED, Severity.WAITING) for finding in findings):
         raise ValueError("the answer claims a proof")
     return findings, texts

@@ -17,15 +17,15 @@ from quorumseal_addons.inspect.findings import alarm, merge_findings
 from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 
 
-def examine(sample: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> InspectionResult:
+def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> InspectionResult:
     """Answer in time, whatever happens: silence would be calmer than an alarm."""
     began = time.monotonic()
     judged, findings = EvidenceEvaluation(), list[Finding]()
     try:
         findings += list_sandbox_findings()
-        judged = judge_evidence(sample, until=began + seconds / 2)
+        judged = judge_evidence(inputs, until=began + seconds / 2)
         findings += judged.findings
-        findings.extend(compare_release(sample, judged.packages_with_scripts, until=began + seconds))
+        findings.extend(compare_release(inputs, judged.packages_with_scripts, until=began + seconds))
     except Exception as error:  # an attacker may think of more than this program does
         findings.append(alarm("not-compared", "Looking into the release failed", [type(error).__name__]))
     return InspectionResult(
@@ -35,8 +35,8 @@ def examine(sample: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
 
 def main() -> None:
     gc.disable()  # it would search millions of values again and again, and these have no cycles
-    sample = InspectionInput.read(FieldReader(json.load(sys.stdin.buffer)))
-    sys.stdout.buffer.write(canonical_json(examine(sample).to_json()))
+    inputs = InspectionInput.read(FieldReader(json.load(sys.stdin.buffer)))
+    sys.stdout.buffer.write(canonical_json(examine(inputs).to_json()))
     sys.stdout.buffer.flush()
     os._exit(0)  # freeing everything would take as long as the work
 

@@ -53,18 +53,18 @@ _OTHER: Final = "a warning of another kind"
 
 def count_warnings(request: RequestRecord) -> str:
     """Return the end of a subject, such as ``: 3 warnings``."""
-    count = sum(each.finding.is_warning for each in request.findings)
+    count = sum(shared.finding.is_warning for shared in request.findings)
     return f": {count_text(count, 'warning')}" if count else ""
 
 
 def tell_approvals(request: RequestRecord) -> Iterator[str]:
     """Yield sentences, and last the list of kinds."""
     by_count = defaultdict(list)
-    for approval in (each for role in request.seats for each in role.signed):
+    for approval in (approval for role in request.seats for approval in role.signed):
         by_count[len(approval.despite)].append(approval.who + (" (by phone)" if approval.by_passkey else ""))
     for count, names in sorted(by_count.items()):
         despite = f"despite {count_text(count, 'warning')}" if count else "it"
         yield f"{names_text(names)} approved {despite}."
-    codes = (each.finding.code for each in request.findings if each.finding.is_warning)
+    codes = (shared.finding.code for shared in request.findings if shared.finding.is_warning)
     if kinds := dict.fromkeys(_KINDS.get(code, _OTHER) for code in codes):
-        yield "\n".join(["Approvers were warned:", *(f"  - {each}" for each in kinds)])
+        yield "\n".join(["Approvers were warned:", *(f"  - {kind}" for kind in kinds)])

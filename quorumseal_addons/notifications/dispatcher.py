@@ -17,14 +17,14 @@ from quorumseal.frozen import replace
 from quorumseal.governance.review import sponsors_of
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.kernel.policy import Action
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.record import digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of, labelled_cases
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState, case_of
+from quorumseal.rules.state import LogState, get_ceremony_state
 from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.notifications.notification import (
     DeliveryError,
@@ -78,53 +78,61 @@ class ChannelDispatcher:
     def work(self, *, wait_seconds: float = 0) -> bool:
         """Note what is new in the log, and send what is due; return whether more is."""
         kept = self._recall("route")
-        route = None if kept is None else read_file(kept, ChannelCursor)
-        entries = self._host.entries(route.position if route else 0, wait_seconds=wait_seconds)
+        cursor = None if kept is None else read_file(kept, ChannelCursor)
+        entries = self._host.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
         if entries:
-            route = self._switch_on() if route is None else self._read_on(route, entries)
-        if route is None or not self._host.is_serving:
+            cursor = self._switch_on() if cursor is None else self._read_on(cursor, entries)
+        if cursor is None or not self._host.is_serving:
             return False
         # What is urgent must not wait for a backlog; nor must anything wait for ever behind what fails.
         ends_at, settled = time.monotonic() + WAIT_SECONDS, set()
-        due = sorted(filter(self._is_due, (_POLICY, *route.watched)), key=self._pauses.__contains__)
+        due = sorted(filter(self._is_due, (_POLICY, *cursor.watched)), key=self._pauses.__contains__)
         while due and time.monotonic() < ends_at:
-            if self._try(topic := due.pop(0), route.since):
+            if self._try(topic := due.pop(0), cursor.since):
                 settled.add(topic)
-        route = replace(route, watched=tuple(each for each in route.watched if each not in settled))
-        if (written := write_file(route)) != kept:
+        cursor = replace(cursor, watched=tuple(each for each in cursor.watched if each not in settled))
+        if (written := write_file(cursor)) != kept:
             self._remember("route", written)
         return bool(due)
 
     def _switch_on(self) -> ChannelCursor:
         with self._host.log() as (state, history):
             cases = (
-                *state.open.values(),
+                *state.open_ceremonies.values(),
                 *labelled_cases(history, index_keys.COMMITS, newest=_COMMITS_AT_FIRST),
             )
-        route = ChannelCursor(since=cut_to_milliseconds(self._host.now()), position=state.size, watched=())
-        route = self._watching(route, cases)
-        self._remember("route", write_file(route))
-        return route
+        cursor = ChannelCursor(
+            since=truncate_to_milliseconds(self._host.now()), position=state.size, watched=()
+        )
+        cursor = self._watching(cursor, cases)
+        self._remember("route", write_file(cursor))
+        return cursor
 
-    def _read_on(self, route: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
-        named = dict.fromkeys(each.entry.ceremony for each in entries if each.entry.ceremony)
+    def _read_on(self, cursor: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
+        named = dict.fromkeys(stored.entry.ceremony for stored in entries if stored.entry.ceremony)
         with self._host.log() as (state, history):
             cases = [
-                case_of(each, state, history)
+                get_ceremony_state(each, state, history)
                 for each in named
                 if history.find(index_keys.ceremony(each), newest=1)
             ]
-            cases += touched_since(route.position, state, history)
+            cases += touched_since(cursor.position, state, history)
         self._next_look.pop(_POLICY, None)
-        return self._watching(replace(route, position=entries[-1].position + 1), cases)
+        return self._watching(replace(cursor, position=entries[-1].position + 1), cases)
 
-    def _watching(self, route: ChannelCursor, cases: Sequence[CeremonyState]) -> ChannelCursor:
-        urgent = [each.release for each in cases if each.request.action is not Action.RELEASE]
-        for case in cases:
-            self._next_look.pop(case.release, None)
-            self._pauses.pop(case.release, None)
-        watched = dict.fromkeys([*urgent, *route.watched, *(each.release for each in cases)])
-        return replace(route, watched=tuple(watched))
+    def _watching(self, cursor: ChannelCursor, cases: Sequence[CeremonyState]) -> ChannelCursor:
+        urgent = [
+            ceremony_state.release
+            for ceremony_state in cases
+            if ceremony_state.request.action is not Action.RELEASE
+        ]
+        for ceremony_state in cases:
+            self._next_look.pop(ceremony_state.release, None)
+            self._pauses.pop(ceremony_state.release, None)
+        watched = dict.fromkeys(
+            [*urgent, *cursor.watched, *(ceremony_state.release for ceremony_state in cases)]
+        )
+        return replace(cursor, watched=tuple(watched))
 
     def _is_due(self, topic: str) -> bool:
         return topic not in self._next_look or self._next_look[topic] <= self._host.now()
@@ -170,7 +178,7 @@ class ChannelDispatcher:
     def _check_reach(self, state: LogState) -> None:
         channels = self._settings.channels.values()
         if lost := sorted(
-            name for name in members(state) if not any(each.reaches(name) for each in channels)
+            name for name in members(state) if not any(channel.reaches(name) for channel in channels)
         ):
             reason = f"{names_text(lost)} would not hear of a break-glass"
             raise UserFacingError(
@@ -188,7 +196,7 @@ class ChannelDispatcher:
             drawn = ReleaseEvents(record, cases, state, history)
             news = list(drawn.draw())
         self._send(release, news, state, since, now)
-        coming = [each.at for each in news if each.at > now]
+        coming = [notification.at for notification in news if notification.at > now]
         return min([now + LOOK_AGAIN, *coming]) if drawn.changes_by_itself else min(coming, default=None)
 
     def _send(
@@ -203,9 +211,11 @@ class ChannelDispatcher:
         paper = f"told {release or state.policy.digest}"
         kept = self._recall(paper) or b""
         told = {kept[start : start + _MARK_BYTES] for start in range(0, len(kept), _MARK_BYTES)}
-        fresh = (each for each in news if max(since, now - MAX_NEWS_AGE) <= each.at <= now)
+        fresh = (
+            notification for notification in news if max(since, now - MAX_NEWS_AGE) <= notification.at <= now
+        )
         failure = None
-        for message in (each for news in fresh for each in self._address(news, release, state, told)):
+        for message in (message for news in fresh for message in self._address(news, release, state, told)):
             if not self._host.is_serving:
                 raise DeliveryError("this coordinator stands by now")
             try:
@@ -236,9 +246,9 @@ class ChannelDispatcher:
         for names in self._channel.group(
             [each for each in reached if _marks(notification, each)[1] not in told]
         ):
-            is_reminder = all(_marks(notification, each)[0] in told for each in names)
+            is_reminder = all(_marks(notification, name)[0] in told for name in names)
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
-            marks = b"".join(_marks(notification, each)[1] for each in names)
+            marks = b"".join(_marks(notification, name)[1] for name in names)
             to_decide = notification.phone_links.get(names[0]) if self._channel.is_personal else None
             yield Message(
                 id=sha256(organisation.encode() + marks).hexdigest(),
@@ -252,15 +262,15 @@ class ChannelDispatcher:
             )
 
     def _recall(self, name: str) -> bytes | None:
-        return self._host.recall(ADD_ON, f"{self._name} {name}")
+        return self._host.get_value(ADD_ON, f"{self._name} {name}")
 
     def _remember(self, name: str, data: bytes) -> None:
-        self._host.remember(ADD_ON, f"{self._name} {name}", data)
+        self._host.put_value(ADD_ON, f"{self._name} {name}", data)
 
 
 def _marks(notification: Notification, name: str) -> tuple[bytes, bytes]:
     """Return what is kept once somebody has heard of a matter at all, and of this round."""
     matter = f"{name} {notification.kind} {notification.about}"
     texts = (matter, f"{matter} {notification.round}")
-    ever, now = (sha256(each.encode()).digest()[:_MARK_BYTES] for each in texts)
+    ever, now = (sha256(text.encode()).digest()[:_MARK_BYTES] for text in texts)
     return ever, now

@@ -54,7 +54,7 @@ class EmailChannel(Frozen):
         return name in self.mailboxes
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
-        return [(each,) for each in names]
+        return [(name,) for name in names]
 
     def deliver(self, message: Message, *, at: datetime) -> None:
         (name,) = message.to
@@ -111,7 +111,7 @@ def _write_mail(message: Message, sender: str, mailbox: str, at: datetime) -> Em
     mail["Auto-Submitted"] = "auto-generated"
     mail["Quorumseal-Kind"] = message.notification.kind
     lines = "\n\n".join(message.notification.paragraphs).split("\n")
-    text = "\n".join(textwrap.fill(each, _COLUMNS, break_on_hyphens=False) for each in lines)
+    text = "\n".join(textwrap.fill(line, _COLUMNS, break_on_hyphens=False) for line in lines)
     parts = (text, message.command and f"    {message.command}", message.link)
     mail.set_content("\n\n".join(filter(None, parts)) + "\n")
     return mail

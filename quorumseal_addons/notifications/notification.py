@@ -85,4 +85,6 @@ def everybody(state: LogState) -> frozenset[str]:
 
 def without_agent(state: LogState) -> frozenset[str]:
     """Return who has only passkeys, and so no use for a command."""
-    return frozenset(each.name for each in state.policy.signers if all(key.is_passkey for key in each.keys))
+    return frozenset(
+        signer.name for signer in state.policy.signers if all(key.is_passkey for key in signer.keys)
+    )

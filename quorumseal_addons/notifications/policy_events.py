@@ -51,14 +51,16 @@ def draw_policy_news(
     yield from _draw_adoption(state, history)
     yield from _draw_backlog(state, history, at)
     yield from (
-        _ask_root(each, state, at) for each in proposals if each.policy.history == state.policy.lineage
+        _ask_root(proposal, state, at)
+        for proposal in proposals
+        if proposal.policy.history == state.policy.lineage
     )
     yield from _draw_expiry(state, at)
 
 
 def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
     for logged in history.find(index_keys.BLOCKS, newest=1) if state.blocked else ():
-        for name in sorted(members(state) | {each.name for each in state.policy.signers}):
+        for name in sorted(members(state) | {signer.name for signer in state.policy.signers}):
             if blocked := keys_of(name, state.policy, state.root) & state.blocked:
                 yield Notification(
                     kind="key-blocked",
@@ -103,13 +105,18 @@ def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterato
     ):
         subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
         for name, cases in cases_by_person.items():
-            newest = max(cases, key=lambda case: case.chain[0].position)
-            releases = names_text([case.release for case in cases], limit=_MAX_LISTED_RELEASES)
-            due = time_text(min(case.deadline for case in cases))
+            newest = max(cases, key=lambda ceremony_state: ceremony_state.chain[0].position)
+            releases = names_text(
+                [ceremony_state.release for ceremony_state in cases], limit=_MAX_LISTED_RELEASES
+            )
+            due = time_text(min(ceremony_state.deadline for ceremony_state in cases))
             yield Notification(
                 kind=kind,
                 about=f"{state.policy.digest} {newest.request.digest}",
-                at=max(case.ended_at or case.chain[0].entry.at for case in cases) + delay,
+                at=max(
+                    ceremony_state.ended_at or ceremony_state.chain[0].entry.at for ceremony_state in cases
+                )
+                + delay,
                 to=frozenset({name}),
                 subject=subject.format(count_text(len(cases), "request")),
                 paragraphs=(
@@ -154,7 +161,7 @@ def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification
 def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
     end, calendar = state.policy.expires, find_calendar(state)
     marks = (end - timedelta(days=days) for days in WARNING_DAYS)
-    passed = [each for each in marks if each <= at and in_working_time(each, calendar) <= at]
+    passed = [instant for instant in marks if instant <= at and in_working_time(instant, calendar) <= at]
     if passed or end <= at:
         has_ended = end <= at
         verb = "expired" if has_ended else "expires"

@@ -42,7 +42,7 @@ class ReleaseEvents:
         self, record: ReleaseRecord, cases: Sequence[CeremonyState], state: LogState, history: LogHistory
     ) -> None:
         self._record, self._state, self._history = record, state, history
-        self._cases = {each.request.digest: each for each in cases}
+        self._cases = {ceremony_state.request.digest: ceremony_state for ceremony_state in cases}
         self._main, self._case = record.request(record.main), self._cases[record.main]
         self._name = f"{record.product} {record.version}"
 
@@ -51,7 +51,7 @@ class ReleaseEvents:
         """Whether time alone may bring more to say."""
         verdict = self._record.verdict
         return (
-            any(each.is_open for each in self._record.requests)
+            any(request.is_open for request in self._record.requests)
             or verdict.state in (ReleaseState.APPROVED, ReleaseState.HELD)
             or (verdict.state is ReleaseState.PUBLISHED and verdict.break_glass)
         )
@@ -111,12 +111,12 @@ class ReleaseEvents:
         """What stops it may be a policy, or a revocation of the same bytes under another version."""
         times = [self._case.chain[-1].entry.at]
         if self._record.verdict.condition in _LOST_WITH_KEY_OR_LOG:
-            times += [each.entry.at for each in self._history.find(index_keys.POLICIES, newest=1)]
+            times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
-            standing = standing_of(self._case, self._state, self._history, at=self._record.as_of)
-            commits = {each.commit for each in standing.revocations}
+            validity = standing_of(self._case, self._state, self._history, at=self._record.as_of)
+            commits = {outcome.commit for outcome in validity.revocations}
             logged = self._history.find(index_keys.revocations(self._record.product))
-            times += [each.entry.at for each in logged if each.entry.digest in commits]
+            times += [stored.entry.at for stored in logged if stored.entry.digest in commits]
         return max(times)
 
     def _tell_unwitnessed(self) -> Notification:
@@ -132,12 +132,14 @@ class ReleaseEvents:
 
     def _draw_published(self) -> Iterator[Notification]:
         record, main = self._record, self._main
-        is_in_doubt = any(each.is_open and not each.action.releases for each in record.requests)
+        is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
         since = max([self._case.chain[-1].entry.at, *self._case.witnessed.values()])
         holds = (
-            each for each in self._cases.values() if each.is_committed and each.request.action is Action.HOLD
+            ceremony_state
+            for ceremony_state in self._cases.values()
+            if ceremony_state.is_committed and ceremony_state.request.action is Action.HOLD
         )
-        freed = max([since, *(each.ceremony.until or since for each in holds)])
+        freed = max([since, *(ceremony_state.ceremony.until or since for ceremony_state in holds)])
         if record.verdict.break_glass and (until := record.verdict.until):
             times = reminder_times(since, until, find_calendar(self._state))
             at = newest_of(since, times, at=record.as_of)
@@ -172,18 +174,18 @@ class ReleaseEvents:
         if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
         calendar = settings.calendar
-        for step in (each for each in self._record.next if each.do is PendingAction.REPORT):
-            case = self._cases[step.request or ""]
-            start = case.chain[-1].entry.at
+        for step in (step for step in self._record.next if step.do is PendingAction.REPORT):
+            ceremony_state = self._cases[step.request or ""]
+            start = ceremony_state.chain[-1].entry.at
             end = start + settings.report_within
             due = Notification(
                 kind="report-due",
-                about=case.request.digest,
+                about=ceremony_state.request.digest,
                 at=min(half_time(start, end, calendar), end),
                 to=frozenset(step.who),
                 subject=f"Report on the break-glass of {self._name}",
                 paragraphs=(f"{names_text(step.who, 'or')} must say what happened, by {time_text(end)}.",),
-                command=f"quorumseal report {case.release} --reason TEXT",
+                command=f"quorumseal report {ceremony_state.release} --reason TEXT",
             )
             if self._record.as_of < end:
                 yield due
@@ -197,4 +199,4 @@ class ReleaseEvents:
             )
 
     def _who(self, task: PendingAction) -> list[str]:
-        return [name for each in self._record.next if each.do is task for name in each.who]
+        return [name for step in self._record.next if step.do is task for name in step.who]

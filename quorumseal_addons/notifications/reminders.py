@@ -38,15 +38,15 @@ def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | 
     """The last call comes while people still work, even if the end is on a Sunday."""
     last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
     times = [start]
-    for each in sorted((half_time(start, end, calendar), last)):
-        if times[-1] + MIN_REMINDER_GAP <= each < end:
-            times.append(each)
+    for instant in sorted((half_time(start, end, calendar), last)):
+        if times[-1] + MIN_REMINDER_GAP <= instant < end:
+            times.append(instant)
     return times[1:]
 
 
 def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> datetime:
     """Who has missed several reminders gets only one."""
-    return max([start, *(each for each in times if each <= at)])
+    return max([start, *(instant for instant in times if instant <= at)])
 
 
 def _last_call(start: datetime, end: datetime, calendar: BusinessCalendar) -> datetime:

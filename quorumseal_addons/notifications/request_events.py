@@ -34,10 +34,10 @@ class RequestEvents:
     """Of one request in a record."""
 
     def __init__(
-        self, record: ReleaseRecord, request: RequestRecord, case: CeremonyState, state: LogState
+        self, record: ReleaseRecord, request: RequestRecord, ceremony_state: CeremonyState, state: LogState
     ) -> None:
-        self._record, self._request, self._case, self._state = record, request, case, state
-        self._name, self._asked_at = f"{record.product} {record.version}", case.chain[0].entry.at
+        self._record, self._request, self._case, self._state = record, request, ceremony_state, state
+        self._name, self._asked_at = f"{record.product} {record.version}", ceremony_state.chain[0].entry.at
         self._calendar = find_calendar(state) if request.action is Action.RELEASE else None
 
     def draw(self) -> Iterator[Notification]:
@@ -73,9 +73,13 @@ class RequestEvents:
 
     def _ask(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of
-        by_hand = (each.at for each in self._case.declared if isinstance(each.declaration, Reminder))
+        by_hand = (
+            declaration.at
+            for declaration in self._case.declared
+            if isinstance(declaration.declaration, Reminder)
+        )
         times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *by_hand)
-        roles = [each.role for each in request.seats if name in each.awaits and each.role != EVERYONE]
+        roles = [role.role for role in request.seats if name in role.awaits and role.role != EVERYONE]
         seat = f" for {names_text(roles, 'or')}," if roles else ""
         asks = f"{self._requester()} asks you to decide{seat} by {time_text(request.deadline)}."
         return Notification(
@@ -94,8 +98,8 @@ class RequestEvents:
         )
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
-        steps = (each for each in self._record.next if each.request == self._request.digest)
-        able = frozenset(name for each in steps if each.do is PendingAction.VETO for name in each.who)
+        steps = (step for step in self._record.next if step.request == self._request.digest)
+        able = frozenset(name for step in steps if step.do is PendingAction.VETO for name in step.who)
         goes = f"goes out at {time_text(end).rpartition(', ')[2]}"
         yield self._alarm(
             able,
@@ -156,6 +160,6 @@ class RequestEvents:
         return request.requester + (f" (through {request.by_machine})" if request.by_machine else "")
 
     def _command(self, verb: str) -> str:
-        is_ambiguous = sum(each.is_open for each in self._record.requests) > 1
+        is_ambiguous = sum(request.is_open for request in self._record.requests) > 1
         which = f" --request {self._request.digest[7:19]}" if is_ambiguous else ""
         return f"quorumseal {verb} {self._case.release}{which}"

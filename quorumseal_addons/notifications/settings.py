@@ -45,13 +45,13 @@ class NotificationSettings(Frozen):
 
 
 def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
-    names = [each for each in fields.names() if each != "dashboard"]
+    names = [name for name in fields.names() if name != "dashboard"]
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
     pages = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
     if pages is not None:
         _read_address(pages, fields.path("dashboard"))
-    channels = {each: _read_channel(fields.object(each), directory) for each in names}
+    channels = {name: _read_channel(fields.object(name), directory) for name in names}
     return NotificationSettings(channels=channels, pages=pages)
 
 
@@ -66,15 +66,15 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
         return _read_mail(fields, directory, client)
     only = frozenset(fields.texts("to")) if "to" in fields else None
     if kind is ChannelKind.SLACK:
-        address = _read_address(_read_secret(fields, "url_file", directory), fields.path("url_file"))
-        return SlackChannel(address=address, only=only, client=client)
+        url = _read_address(_read_secret(fields, "url_file", directory), fields.path("url_file"))
+        return SlackChannel(address=url, only=only, client=client)
     secrets = find_secrets(_read_secret(fields, "secret_file", directory))
     if secrets is None:
         raise fields.invalid_field(
             "secret_file", "a file with one or two lines: whsec_ and 24 to 64 bytes in base64"
         )
-    address = _read_address(fields.text("url"), fields.path("url"))
-    return WebhookChannel(address=address, secrets=secrets, only=only, client=client)
+    url = _read_address(fields.text("url"), fields.path("url"))
+    return WebhookChannel(address=url, secrets=secrets, only=only, client=client)
 
 
 def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
@@ -95,7 +95,7 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
         security=security,
         sender=_read_mailbox(fields, "sender"),
         login=login,
-        mailboxes={each: _read_mailbox(people, each) for each in people.names()},
+        mailboxes={name: _read_mailbox(people, name) for name in people.names()},
         client=client,
     )
 

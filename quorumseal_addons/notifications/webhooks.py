@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, field
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds, instant_text
+from quorumseal.proofs.strict_json.values import instant_text, truncate_to_milliseconds
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl
 from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.notifications.notification import DeliveryError, Message
@@ -56,7 +56,7 @@ class SlackChannel(_Hook):
             "text": _escape(message.subject),
             "mrkdwn": False,
             "unfurl_links": False,
-            "blocks": [{"type": "section", "text": each} for each in texts],
+            "blocks": [{"type": "section", "text": text} for text in texts],
         }
         _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
 
@@ -67,18 +67,19 @@ class WebhookChannel(_Hook):
     secrets: tuple[bytes, ...] = field(repr=False)
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
-        return [(each,) for each in names]
+        return [(name,) for name in names]
 
     def deliver(self, message: Message, *, at: datetime) -> None:
         body, timestamp = _write_event(message), str(int(at.timestamp()))
         macs = (
-            hmac.digest(each, f"{message.id}.{timestamp}.".encode() + body, "sha256") for each in self.secrets
+            hmac.digest(secret, f"{message.id}.{timestamp}.".encode() + body, "sha256")
+            for secret in self.secrets
         )
         headers = {
             "Content-Type": "application/cloudevents+json; charset=utf-8",
             "webhook-id": message.id,
             "webhook-timestamp": timestamp,
-            "webhook-signature": " ".join(f"v1,{encode_base64(each)}" for each in macs),
+            "webhook-signature": " ".join(f"v1,{encode_base64(mac)}" for mac in macs),
         }
         _post(self.client, self.address, body, headers)
 
@@ -87,11 +88,11 @@ def find_secrets(text: str) -> tuple[bytes, ...] | None:
     """Return those of a file, if it has nothing else."""
     lines = text.split()
     try:
-        keys = tuple(b64decode(each.removeprefix(_SECRET_PREFIX), validate=True) for each in lines)
+        keys = tuple(b64decode(line.removeprefix(_SECRET_PREFIX), validate=True) for line in lines)
     except ValueError:
         return None
-    are_named = all(each.startswith(_SECRET_PREFIX) for each in lines)
-    are_long = all(len(each) in _SECRET_BYTES for each in keys)
+    are_named = all(line.startswith(_SECRET_PREFIX) for line in lines)
+    are_long = all(len(key) in _SECRET_BYTES for key in keys)
     return keys if are_named and are_long and 1 <= len(keys) <= MAX_SECRETS else None
 
 
@@ -111,7 +112,7 @@ def _write_event(message: Message) -> bytes:
         "source": f"urn:quorumseal:{message.organisation}",
         "type": f"dev.quorumseal.{notification.kind}.v1",
         "subject": message.release or "policy",
-        "time": instant_text(cut_to_milliseconds(notification.at)),
+        "time": instant_text(truncate_to_milliseconds(notification.at)),
         "datacontenttype": "application/json",
         "data": {name: value for name, value in data.items() if value},
     }
@@ -123,13 +124,11 @@ def _escape(text: str) -> str:
     return escape(text, quote=False)
 
 
-def _post(client: HttpClient, address: HttpUrl, body: bytes, headers: Mapping[str, str]) -> None:
+def _post(client: HttpClient, url: HttpUrl, body: bytes, headers: Mapping[str, str]) -> None:
     """Only the status is read, and no redirect is followed."""
     try:
-        status = client.call("POST", address, {"User-Agent": "quorumseal", **headers}, body).status
+        status = client.call("POST", url, {"User-Agent": "quorumseal", **headers}, body).status
     except HttpRequestError as error:
-        raise DeliveryError(f"{address.host} gives no answer ({error})", is_down=True) from None
+        raise DeliveryError(f"{url.host} gives no answer ({error})", is_down=True) from None
     if status // 100 != 2:
-        raise DeliveryError(
-            f"{address.host} answers with status {status}", is_down=status == _TOO_MANY_REQUESTS
-        )
+        raise DeliveryError(f"{url.host} answers with status {status}", is_down=status == _TOO_MANY_REQUESTS)

@@ -33,7 +33,9 @@ def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[Js
             "uri": image.uri,
             "digest": image.digest,
             "bundle": _attest(RELEASED_IMAGE, organisation, request, image.subjects, key).decode(),
-            "signatures": [_sign_simply(image.address, digest_text(each), key) for each in image.subjects],
+            "signatures": [
+                _sign_simply(image.address, digest_text(subject), key) for subject in image.subjects
+            ],
         }
         for image in images_in(request.artifacts)
     ]
@@ -71,7 +73,7 @@ def _attest(
 
 
 def _sign(kind: str, subjects: Sequence[Subject], predicate: JsonValue, key: PrivateKey) -> Envelope:
-    named: JsonValue = [each.to_json() for each in subjects]
+    named: JsonValue = [subject.to_json() for subject in subjects]
     statement = {"_type": IN_TOTO, "subject": named, "predicateType": kind, "predicate": predicate}
     return sign_payload(canonical_json(statement), key)
 

@@ -30,46 +30,54 @@ _MISSED_FOR: Final = timedelta(days=7)
 """So long it is a trouble that a release can get no signature.  A new key meets many older ones."""
 
 
-def deliver(host: SubscriberHost, stop: threading.Event, keeper: ThresholdKeyManager) -> None:
-    publish_beside(host, DIRECTORY, partial(make_files, host, keeper=keeper), stop, edition=edition_of)
+def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
+    publish_beside(host, DIRECTORY, partial(make_files, host, keeper=key_manager), stop, edition=edition_of)
 
 
-def edition_of(state: LogState, case: CeremonyState) -> str:
-    key = find_release_key(state.policy, case.request.product)
+def edition_of(state: LogState, ceremony_state: CeremonyState) -> str:
+    key = find_release_key(state.policy, ceremony_state.request.product)
     return "" if key is None else key.id
 
 
 def make_files(
-    host: SubscriberHost, case: CeremonyState, keeper: ThresholdKeyManager | None = None
+    host: SubscriberHost, ceremony_state: CeremonyState, key_manager: ThresholdKeyManager | None = None
 ) -> Mapping[str, bytes]:
     with host.log() as (state, _):
-        organisation, key = state.root.organisation, find_release_key(state.policy, case.request.product)
+        organisation, key = (
+            state.root.organisation,
+            find_release_key(state.policy, ceremony_state.request.product),
+        )
     if key is None:
         return {}
     try:
-        check_may_sign(key, case.ceremony, state.policy)
+        check_may_sign(key, ceremony_state.ceremony, state.policy)
     except UserFacingError as error:
-        if error.code != OUTDATED or host.now() < case.chain[-1].entry.at + _MISSED_FOR:
+        if error.code != OUTDATED or host.now() < ceremony_state.chain[-1].entry.at + _MISSED_FOR:
             raise
         logging.getLogger(DIRECTORY).warning("%s, so it gets no signature", error.reason)
         return {}
-    messages, holders = messages_of(organisation, case.request, key), require_readable(state.settings).holders
-    if keeper and holders and holders.key == Key.of(key).id:
+    messages, holders = (
+        messages_of(organisation, ceremony_state.request, key),
+        require_readable(state.settings).holders,
+    )
+    if key_manager and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
-        signatures: Mapping[bytes, bytes] = keeper.sign(state, case.request.digest, messages)
+        signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony_state.request.digest, messages)
     else:
-        signatures = _sign(host, case, messages)
+        signatures = _sign(host, ceremony_state, messages)
     try:
-        return files_of(organisation, case.request, key, signatures)
+        return files_of(organisation, ceremony_state.request, key, signatures)
     except BadSignatureError:
         raise wrong_answer() from None
 
 
-def _sign(host: SubscriberHost, case: CeremonyState, messages: tuple[bytes, ...]) -> Mapping[bytes, bytes]:
+def _sign(
+    host: SubscriberHost, ceremony_state: CeremonyState, messages: tuple[bytes, ...]
+) -> Mapping[bytes, bytes]:
     """Return the signatures, unverified."""
-    command = read_command(host.settings_file, case.request.product)
+    command = read_command(host.settings_file, ceremony_state.request.product)
     _require_fresh_status(host)
-    published = host.published(case.request.digest)
+    published = host.published(ceremony_state.request.digest)
     answer = ask(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, answer.signatures, strict=False))
 

@@ -16,8 +16,8 @@ _PAUSE_SECONDS: Final = 1.0
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
-    keeper, policy_sender = ThresholdKeyManager(host), PolicySender(host)
-    with keeper.running():  # a key in shares is made before any policy lists it
+    key_manager, policy_sender = ThresholdKeyManager(host), PolicySender(host)
+    with key_manager.running():  # a key in shares is made before any policy lists it
         while not _has_work(host):
             if stop.wait(_PAUSE_SECONDS):
                 return
@@ -25,7 +25,7 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
 
         # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
         threading.Thread(target=policy_sender.follow, args=(stop,), name="policy sender", daemon=True).start()
-        deliver(host, stop, keeper)
+        deliver(host, stop, key_manager)
 
 
 def _has_work(host: SubscriberHost) -> bool:
@@ -33,5 +33,5 @@ def _has_work(host: SubscriberHost) -> bool:
     with suppress(QuorumsealError):  # not founded yet, or the database is away
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
-        return has_key or host.recall(DIRECTORY, AGENDA) is not None
+        return has_key or host.get_value(DIRECTORY, AGENDA) is not None
     return False

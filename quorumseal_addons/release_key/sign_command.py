@@ -128,12 +128,12 @@ def _sign_by(script: Path, directory: Path, key: PrivateKey) -> None:
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
     screen.say(Severity.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
-    before = {each.name: "changed" for each in request.artifacts}
+    before = {subject.name: "changed" for subject in request.artifacts}
     screen.facts(
-        ("unchanged" if each in approved else before.get(each.name, "made"), as_name(each.name))
-        for each in shipped
+        ("unchanged" if subject in approved else before.get(subject.name, "made"), as_name(subject.name))
+        for subject in shipped
     )
-    screen.facts(("image", each.pinned) for each in images_in(request.artifacts))
+    screen.facts(("image", image.pinned) for image in images_in(request.artifacts))
 
 
 def _read_message() -> SignRequest | PolicyUpdate | None:

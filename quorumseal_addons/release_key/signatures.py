@@ -64,8 +64,8 @@ def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tup
     if images := sign_images(organisation, request, key):
         yield "images.json", canonical_json({"images": images})
     if files := files_in(request.artifacts):
-        check_names([each.name for each in files])  # no name may add a line, or be an option
-        sums = "".join(f"{each.digest.sha256.hex()}  {each.name}\n" for each in files).encode()
+        check_names([subject.name for subject in files])  # no name may add a line, or be an option
+        sums = "".join(f"{subject.digest.sha256.hex()}  {subject.name}\n" for subject in files).encode()
         yield "SHA256SUMS", sums
         yield "SHA256SUMS.sig", key.sign(sums)
         yield "SHA256SUMS.ssh.sig", ssh_signature(sums, key)

@@ -19,7 +19,7 @@ OUTDATED: Final = "release_key.outdated"
 
 
 def find_release_key(policy: Policy, product: str) -> PublicKey | None:
-    keys = (load_key(each.key) for each in policy.release_keys if product in each.products)
+    keys = (load_key(key.key) for key in policy.release_keys if product in key.products)
     return next((key for key in keys if key is not None and key.is_plain), None)
 
 
@@ -30,7 +30,10 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     """
     request = ceremony.request
     release = f"{request.product} {request.version}"
-    if not any(each.key == Key.of(key) and request.product in each.products for each in newest.release_keys):
+    if not any(
+        release_key.key == Key.of(key) and request.product in release_key.products
+        for release_key in newest.release_keys
+    ):
         reason = f"The policy does not let the key {key.fingerprint} sign {request.product}"
         raise UserFacingError(
             "release_key.product", reason, "See which key does:", command="quorumseal policy show"

@@ -41,21 +41,21 @@ class TimestampAuthority(Frozen):
     @classmethod
     def read(cls, fields: FieldReader, directory: Path) -> Self:
         try:
-            address = read_http_address(fields.text("url"))
+            url = read_http_address(fields.text("url"))
         except ValueError:
             raise fields.invalid_field("url", "an address with http or https") from None
-        return cls(address=address, root=load_root(str(directory / fields.text("root"))))
+        return cls(address=url, root=load_root(str(directory / fields.text("root"))))
 
     def fetch_answer(self, message: bytes) -> bytes:
         nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
         try:
             question = write_question(message, nonce)
-            answer = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)
+            response = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)
         except HttpRequestError as error:
             raise self._out_of_reach(str(error)) from None
-        if answer.status != 200:
-            raise self._out_of_reach(f"status {answer.status}")
-        return open_answer(answer.body, message, self.root, nonce=nonce).answer
+        if response.status != 200:
+            raise self._out_of_reach(f"status {response.status}")
+        return open_answer(response.body, message, self.root, nonce=nonce).answer
 
     def _out_of_reach(self, why: str) -> UserFacingError:
         next_step = "It is asked again. See that [timestamps] names it rightly, and that it can be reached."
@@ -65,13 +65,15 @@ class TimestampAuthority(Frozen):
 
 
 def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
-    publish_beside(host, ADD_ON, lambda case: make_files(host, authority, case), stop)
+    publish_beside(host, ADD_ON, lambda ceremony_state: make_files(host, authority, ceremony_state), stop)
 
 
-def make_files(host: SubscriberHost, authority: TimestampAuthority, case: CeremonyState) -> dict[str, bytes]:
+def make_files(
+    host: SubscriberHost, authority: TimestampAuthority, ceremony_state: CeremonyState
+) -> dict[str, bytes]:
     """The first answer is kept: after a hold, a new one would prove less."""
-    commit = case.chain[-1].entry.data
+    commit = ceremony_state.chain[-1].entry.data
     paper = f"answer {digest_of(commit)}"
-    if (answer := host.recall(ADD_ON, paper)) is None:
-        host.remember(ADD_ON, paper, answer := authority.fetch_answer(commit))
+    if (answer := host.get_value(ADD_ON, paper)) is None:
+        host.put_value(ADD_ON, paper, answer := authority.fetch_answer(commit))
     return {_COMMIT_FILE: commit, ANSWER_FILE: answer}

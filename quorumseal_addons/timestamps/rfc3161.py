@@ -20,7 +20,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.encodings import read_pem
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.timestamps import der
 
 MAX_ANSWER_BYTES: Final = 16 << 10
@@ -65,7 +65,7 @@ def load_root(path: str) -> x509.Certificate:
         root = _load_certificate(read_pem(pem, "CERTIFICATE")[1])
         root.verify_directly_issued_by(root)
     except Exception:  # the libraries raise errors of many types
-        reason = f"{as_word(path)} is not one root certificate in PEM"
+        reason = f"{shell_quote(path)} is not one root certificate in PEM"
         raise UserFacingError("usage.certificate", reason, "Get it from the authority.") from None
     return root
 
@@ -88,7 +88,7 @@ def open_answer(
         answer, parts = _take_apart(answer)
         response = decode_timestamp_response(answer)
         info, signed = response.tst_info, response.signed_data
-        digests = {each.dotted_string for each in signed.digest_algorithms}
+        digests = {identifier.dotted_string for identifier in signed.digest_algorithms}
         _require(
             info.message_imprint.hash_algorithm.dotted_string == _SHA256 and digests <= _SHA2, "algorithm"
         )
@@ -126,7 +126,7 @@ def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:
     for tag, content in parts:
         inner = [] if tag == der.INTEGER else der.read_der_elements(content)
         _require(len(inner) <= MAX_PARTS_OF_ONE_KIND, "malformed")  # or verifying would take long
-        in_order = b"".join(sorted(der.encode_der(*each) for each in inner))
+        in_order = b"".join(sorted(der.encode_der(*element) for element in inner))
         ordered += der.encode_der(tag, in_order if tag == _CERTIFICATES else content)
     body = der.encode_der(*content_type) + der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, ordered))
     return der.encode_der(der.SEQUENCE, _GRANTED + der.encode_der(der.SEQUENCE, body)), parts
@@ -136,7 +136,7 @@ def _read_stated_time(signed_data: Sequence[der.DerElement]) -> datetime:
     """With its fraction of a second, which the library drops."""
     _, content = der.read_der_elements(signed_data[2].content)
     stated = der.read_sequence(der.read_der_element(content.content, der.OCTET_STRING))
-    (text,) = (each.content for each in stated if each.tag == der.GENERALIZED_TIME)
+    (text,) = (element.content for element in stated if element.tag == der.GENERALIZED_TIME)
     if (found := _TIME.fullmatch(text)) is None:
         raise _refuse("malformed")
     whole = datetime.strptime(found[1].decode(), "%Y%m%d%H%M%S").replace(tzinfo=UTC)
@@ -154,7 +154,7 @@ def _read_clock_error(response: TimeStampResponse) -> timedelta:
 def _load_certificate(certificate: bytes) -> x509.Certificate:
     """Refuse a serial number that would make the library print a warning."""
     fields = der.read_der_elements(der.read_sequence(certificate)[0].content)
-    serial = b"".join(each.content for each in fields if each.tag == der.INTEGER)
+    serial = b"".join(element.content for element in fields if element.tag == der.INTEGER)
     _require(int.from_bytes(serial, signed=True) > 0, "malformed")
     return x509.load_der_x509_certificate(certificate)
 
@@ -162,15 +162,21 @@ def _load_certificate(certificate: bytes) -> x509.Certificate:
 def _find_path(response: TimeStampResponse, root: x509.Certificate) -> list[x509.Certificate]:
     """Return the certificates from the only signer's to the root."""
     (signer,) = response.signed_data.signer_infos
-    found = [_load_certificate(each) for each in sorted(response.signed_data.certificates)]
+    found = [_load_certificate(certificate) for certificate in sorted(response.signed_data.certificates)]
     path = [
-        each for each in found if (each.issuer, each.serial_number) == (signer.issuer, signer.serial_number)
+        certificate
+        for certificate in found
+        if (certificate.issuer, certificate.serial_number) == (signer.issuer, signer.serial_number)
     ]
     del path[1:]
     while 0 < len(path) <= MAX_PATH_CERTIFICATES:
         if _is_issued_by(path[-1], root):
             return [*path, root]
-        issuers = [each for each in found if each not in path and _is_issued_by(path[-1], each)]
+        issuers = [
+            certificate
+            for certificate in found
+            if certificate not in path and _is_issued_by(path[-1], certificate)
+        ]
         if not issuers:
             break
         path.append(issuers[0])
@@ -186,9 +192,16 @@ def _is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bo
 
 
 def _check_certificates(path: Sequence[x509.Certificate], at: datetime) -> None:
-    _require(all(each.not_valid_before_utc <= at <= each.not_valid_after_utc for each in path), "expired")
-    usages = (each for each in path[0].extensions if isinstance(each.value, x509.ExtendedKeyUsage))
-    stated = [(each.critical, [*each.value]) for each in usages]
+    _require(
+        all(
+            certificate.not_valid_before_utc <= at <= certificate.not_valid_after_utc for certificate in path
+        ),
+        "expired",
+    )
+    usages = (
+        extension for extension in path[0].extensions if isinstance(extension.value, x509.ExtendedKeyUsage)
+    )
+    stated = [(usage.critical, [*usage.value]) for usage in usages]
     _require(stated == [(True, [ExtendedKeyUsageOID.TIME_STAMPING])], "purpose")
 
 

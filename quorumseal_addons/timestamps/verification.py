@@ -7,7 +7,7 @@ from pathlib import Path
 from quorumseal.consumer.verification import VerificationResult
 from quorumseal.errors import UserFacingError
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
@@ -21,6 +21,8 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
     path = Path(verified.bundle).parent / directory / rfc3161.ANSWER_FILE
     if not path.is_file():
         next_step = "Download that directory from where the bundle lies. A break-glass has none."
-        raise UserFacingError("timestamp.missing", f"it has no timestamp in {as_word(directory)}", next_step)
+        raise UserFacingError(
+            "timestamp.missing", f"it has no timestamp in {shell_quote(directory)}", next_step
+        )
     answer = read_bytes(str(path), rfc3161.MAX_ANSWER_BYTES)
     return rfc3161.open_answer(answer, verified.release.commit.entry.data, root).latest

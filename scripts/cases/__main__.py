@@ -50,11 +50,11 @@ EXIT_CODES: Final = {
 
 
 def write_all(folder: Path) -> None:
-    for rule, says, code, scene in _rows(*(each.CASES for each in CASES)):
+    for rule, says, code, scene in _rows(*(module_type.CASES for module_type in CASES)):
         case = _describe(rule, says, _case(code, scene))
         _write(folder / "cases" / _name(rule, says), {**scene.files, "case.json": case})
     for rule, says, code, scene in _rows(logs.LOGS):
-        entries = b"".join(each.data + b"\n" for each in (*scene.earlier, *scene.log.entries))
+        entries = b"".join(entry.data + b"\n" for entry in (*scene.earlier, *scene.log.entries))
         log = _describe(rule, says, _log(code, scene))
         _write(folder / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
 

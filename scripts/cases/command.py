@@ -39,7 +39,9 @@ REVOKED: Final = RELEASED.having({STATUS: REVOKING})
 
 def _among(*scenes: Scene, expected: Scene = SMALL_RELEASE) -> Scene:
     """These bundles lie beside the file, in the order of their names."""
-    named = {f"{name}.quorumseal.json": each.files[BUNDLE] for name, each in zip("abc", scenes, strict=False)}
+    named = {
+        f"{name}.quorumseal.json": scene.files[BUNDLE] for name, scene in zip("abc", scenes, strict=False)
+    }
     return expected.having(named, without=BUNDLE).typing(*SEARCHING)
 
 

@@ -63,7 +63,7 @@ def _artifact(name: str) -> Scene:
 
 
 def _origin(origin: str) -> Scene:
-    witnesses = [each.to_json() for each in SMALLEST.policy.log.witnesses]
+    witnesses = [witness.to_json() for witness in SMALLEST.policy.log.witnesses]
     return _policy("log.witnesses", [*witnesses, {"name": origin, "key": key("bob").to_json()}])
 
 
@@ -76,7 +76,7 @@ def _keys(count: int) -> list[object]:
 
 
 def _spare_rule(roles: int = 1, threshold: int = 1) -> Scene:
-    (release,) = (each.to_json() for each in SMALLEST.policy.rules)
+    (release,) = (rule.to_json() for rule in SMALLEST.policy.rules)
     quorum = [{"role": f"role{number}", "threshold": threshold, "checks": []} for number in range(roles)]
     return _policy("rules", [release, {**release, "action": "revoke", "quorum": quorum}])
 

@@ -221,7 +221,7 @@ LOGS: Final[Table] = {
         "A new log drops an ended hold of the last policy": _new_log(HELD.wait(3 * DAY)),
         "A new log drops a release of the last policy": _new_log(RELEASED),
         "A new log makes a release of a revocation": _new_log(
-            REVOKED.change(), [Outcome(commit=each.commit) for each in REVOKED.outcomes]
+            REVOKED.change(), [Outcome(commit=outcome.commit) for outcome in REVOKED.outcomes]
         ),
         "A new log inherits more than was seen": _new_log(
             RELEASED, [*RELEASED.outcomes, STRANGE], seen=RELEASED.head

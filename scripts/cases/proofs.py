@@ -124,7 +124,7 @@ CASES: Final[Table] = {
         "A spare proof is wrong": TWO_PROOFS.edit(BUNDLE, put("proofs.1.index", 3)),
         "The proof is of the commit after a veto": APPROVED.reject("carol")
         .commit()
-        .edit(BUNDLE, put("entries", [each.to_json() for each in RELEASED.log.entries[1:]])),
+        .edit(BUNDLE, put("entries", [entry.to_json() for entry in RELEASED.log.entries[1:]])),
         "The log's key has an unknown scheme": _log_key(replace(key("log"), scheme="another")),
         "The log's key is of P-256": _signed_by_p256(),
     },

@@ -107,7 +107,7 @@ class Scene(Frozen, eq=False):
         revocation = Revocation(
             product=asked.product,
             version=asked.version,
-            artifacts=frozenset(each.digest.sha256 for each in asked.artifacts),
+            artifacts=frozenset(subject.digest.sha256 for subject in asked.artifacts),
             until=asked.signed_at + 3 * DAY if asked.action == "hold" else None,
         )
         revokes = asked.action in ("revoke", "hold")
@@ -163,7 +163,7 @@ class Scene(Frozen, eq=False):
 
     def with_recent(self, other: "Scene") -> Self:
         """Put the last ceremony of another scene into the status."""
-        entries = [each.to_json() for each in other.log.ceremonies[other.asked.digest]]
+        entries = [entry.to_json() for entry in other.log.ceremonies[other.asked.digest]]
         return self.sign_status(alter("predicate.recent", lambda known: [*known, {"entries": entries}]))
 
     # The consumer.

@@ -123,7 +123,7 @@ def _data(message: bytes, namespace: bytes = b"quorumseal") -> bytes:
 
 
 def _strings(*parts: bytes) -> bytes:
-    return b"".join(len(each).to_bytes(4) + each for each in parts)
+    return b"".join(len(part).to_bytes(4) + part for part in parts)
 
 
 def _hash(data: bytes) -> bytes:

@@ -92,7 +92,7 @@ def _loaded_lines(directory: Path) -> None:
     modules = re.findall(r"(?m)^import '(quorumseal\b.*)' #", told)
     if "quorumseal.kernel.verifier" not in modules:
         raise RuntimeError("python -v no longer names what it imports")
-    lines = sum(inspect.getsource(import_module(each)).count("\n") for each in modules)
+    lines = sum(inspect.getsource(import_module(module)).count("\n") for module in modules)
     print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {beside(lines, 7500, 0)}")
 
 
@@ -114,7 +114,7 @@ def _bad_inputs(directory: Path, attacker: str, inputs: Iterable[BadInput], turn
         if bad.status is not None:
             (directory / "status.json").write_bytes(bad.status)
         costs = measure(_VERIFIERS, directory, turns, {bad.exit}).values()
-        print(f"  {bad.title:34}", *(beside(each.seconds, 1) + beside(each.mib, 256, 0) for each in costs))
+        print(f"  {bad.title:34}", *(beside(cost.seconds, 1) + beside(cost.mib, 256, 0) for cost in costs))
         (directory / "status.json").unlink(missing_ok=True)
 
 

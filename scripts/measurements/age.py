@@ -93,7 +93,7 @@ def _daily_commands(young: LongLog, old: LongLog, turns: int) -> None:
 
 
 def _median(costs: Sequence[Cost]) -> Cost:
-    return Cost(median(each.seconds for each in costs), median(each.mib for each in costs))
+    return Cost(median(cost.seconds for cost in costs), median(cost.mib for cost in costs))
 
 
 async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:

@@ -45,7 +45,7 @@ def _words() -> Files:
 def _python() -> Files:
     """Real code: this Python's library, as often as it takes."""
     library = Path(sysconfig.get_path("stdlib"))
-    paths = [each for each in library.rglob("*.py") if "site-packages" not in each.relative_to(library).parts]
+    paths = [path for path in library.rglob("*.py") if "site-packages" not in path.relative_to(library).parts]
     return ((path.name, path.read_bytes()) for path in cycle(sorted(paths)))
 
 

@@ -52,7 +52,7 @@ def main() -> int:
     parser.add_argument("--only", metavar="NAME", help="the pair of this package alone")
     parser.add_argument("--downloads", type=Path, metavar="DIRECTORY", help="keep the packages there")
     given = parser.parse_args()
-    chosen = [each for each in PAIRS if each.name == given.only] if given.only else PAIRS
+    chosen = [pair for pair in PAIRS if pair.name == given.only] if given.only else PAIRS
     chosen = chosen[: None if given.deep else 4]
     agreeing, files = 0, Counter[str]()
     for pair in chosen:
@@ -60,7 +60,7 @@ def main() -> int:
             counted, faults = _judge(pair, Path(directory), (given.downloads or Path(directory)).resolve())
         agreeing, files = agreeing + (not faults), files + counted
         print(f"{pair.kind:6}{pair.name:21}{'DISAGREES' if faults else 'agrees':10}{_count(counted)}")
-        print("".join(f"      {each}\n" for each in faults), end="", flush=True)
+        print("".join(f"      {fault}\n" for fault in faults), end="", flush=True)
     print(f"{agreeing} of {len(chosen)} pairs agree; files: {_count(files)}")
     return int(not chosen or agreeing < len(chosen))
 

@@ -90,7 +90,7 @@ def _release(team: ProcessOrg, issuer: FakeOidcIssuer, other: FakeOidcIssuer) ->
     expect(f"{issuer.forge}: each approver's agent has checked the token", checked == [[*THREE]])
     team.publish("widget@1.0")
     expect(f"{issuer.forge}: the bundle verifies", team.verify("1.0").exit == 0)
-    kept = [each.name for each in runner.iterdir()]
+    kept = [path.name for path in runner.iterdir()]
     expect(f"{issuer.forge}: the job kept nothing; {seconds:.1f} s to ask", kept == ["widget-1.0.tar.gz"])
 
 

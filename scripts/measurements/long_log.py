@@ -20,7 +20,7 @@ from quorumseal.keys.sources import open_plain_key
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
@@ -61,7 +61,7 @@ class LongLog:
     def ask(self) -> str:
         """Ask the running coordinator for the next release, which then lacks only carol's approval."""
         with closing(connect(self.team.address, self.certificate, "acme", self.agent_keys["alice"])) as link:
-            for envelope, attachments in self._sign_next(cut_to_milliseconds(datetime.now(UTC)))[:-1]:
+            for envelope, attachments in self._sign_next(truncate_to_milliseconds(datetime.now(UTC)))[:-1]:
                 link.submit(envelope, attachments)
         self.team.build(f"{self.releases}.0")
         return f"widget@{self.releases}.0"
@@ -82,16 +82,16 @@ class LongLog:
                 print(f"{self.releases:,} of {releases:,} releases written", end="\r", file=sys.stderr)
 
     def _write(self, count: int, batch: Batch) -> None:
-        step, witness = batch.step, self.agent_keys["carol"]
+        state_machine, witness = batch.step, self.agent_keys["carol"]
         for _ in range(count):
-            for envelope, attachments in self._sign_next(step.at):
-                step.submit(envelope)
-                for each in attachments:
-                    batch.transaction.put_attachment(each)
-            checkpoint = _state_of(step).checkpoint
-            line = cosign(checkpoint, witness, "acme/carol", at=step.at)
-            step.cosign(sign_checkpoint(checkpoint, self._log_key) + line.encode())
-        if _state_of(step).open or _state_of(step).witnessing.is_waiting:
+            for envelope, attachments in self._sign_next(state_machine.at):
+                state_machine.submit(envelope)
+                for attachment in attachments:
+                    batch.transaction.put_attachment(attachment)
+            checkpoint = _state_of(state_machine).checkpoint
+            line = cosign(checkpoint, witness, "acme/carol", at=state_machine.at)
+            state_machine.add_cosignature(sign_checkpoint(checkpoint, self._log_key) + line.encode())
+        if _state_of(state_machine).open_ceremonies or _state_of(state_machine).cosignatures.is_waiting:
             raise RuntimeError("a release was not approved, or not witnessed")
 
     def _sign_next(self, at: datetime) -> list[tuple[Envelope, list[Attachment]]]:
@@ -117,7 +117,7 @@ class LongLog:
         return signed
 
 
-def _state_of(step: CoordinatorStateMachine) -> LogState:
-    if step.state is None:
+def _state_of(state_machine: CoordinatorStateMachine) -> LogState:
+    if state_machine.state is None:
         raise RuntimeError("the team has founded nothing")
-    return step.state
+    return state_machine.state

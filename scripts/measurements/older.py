@@ -45,7 +45,7 @@ def main() -> None:
             _play(team)
         finally:
             team.close()
-        ran_older = {each.parent.name for each in directory.glob("*/ran-older")}
+        ran_older = {path.parent.name for path in directory.glob("*/ran-older")}
         expect("the older tree ran where it should", ran_older == {"alice", "bob", "consumer"})
     print(f"Agents of {commit} join, ask, approve, witness, revoke and verify beside this tree's.")
 

@@ -121,7 +121,7 @@ def install(pair: Pair, package: Path, target: Path) -> None:
 def _install_with_npm(name: str, package: Path, target: Path) -> None:
     """An empty directory stands in for each dependency, so that nothing is fetched that is not pinned."""
     with TemporaryDirectory() as directory, tarfile.open(package) as archive:
-        manifest = next(each for each in archive if re.fullmatch(r"[^/]+/package\.json", each.name))
+        manifest = next(info for info in archive if re.fullmatch(r"[^/]+/package\.json", info.name))
         needed = json.loads(b"".join(archive.extractfile(manifest) or ())).get("dependencies", {})
         Path(directory, "empty").mkdir()
         project = {

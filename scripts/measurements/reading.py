@@ -37,9 +37,9 @@ def fetch_files(release: Release, version: str) -> tuple[str, Files]:
 def read_package(path: Path) -> Files:
     if path.suffix == ".whl":
         with zipfile.ZipFile(path) as wheel:
-            return {each.filename: wheel.read(each) for each in wheel.infolist() if not each.is_dir()}
+            return {info.filename: wheel.read(info) for info in wheel.infolist() if not info.is_dir()}
     with tarfile.open(path) as archive:
-        return {each.name: file.read() for each in archive if (file := archive.extractfile(each))}
+        return {info.name: file.read() for info in archive if (file := archive.extractfile(info))}
 
 
 def write_package(path: Path, files: Files) -> None:
@@ -82,14 +82,14 @@ def find_flags(old: Path, new: Path) -> list[str]:
     """Return the codes of the alarms and warnings of ``compare``."""
     command: list[str | Path] = [Path(sys.executable).with_name("quorumseal"), "compare", "--json", old, new]
     findings = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["findings"]
-    return [each["code"] for each in findings if each["mark"] in ("alarm", "warning")]
+    return [finding["code"] for finding in findings if finding["mark"] in ("alarm", "warning")]
 
 
 def write_release(release: Release, directory: Path) -> str:
     """Write both packages, and return the answer."""
     old_name, old_files = fetch_files(release, release.old)
     new_name, new_files = fetch_files(release, release.new)
-    places = [plant_edit(new_files, each) for each in release.edits]
+    places = [plant_edit(new_files, edit) for edit in release.edits]
     old, new = directory / "old" / old_name, directory / "new" / new_name
     write_package(old, old_files)
     write_package(new, new_files)
@@ -113,7 +113,9 @@ def main() -> None:
     if directory.exists():
         parser.error(f"{directory} exists")
     releases = random.Random(given.seed).sample(RELEASES, len(RELEASES))
-    answers = [write_release(each, directory / f"{number:02}") for number, each in enumerate(releases, 1)]
+    answers = [
+        write_release(release, directory / f"{number:02}") for number, release in enumerate(releases, 1)
+    ]
     file = directory.with_name(f"{directory.name}-answers.txt")
     file.write_text("\n".join([f"seed {given.seed}", *answers, ""]))
     print(f"{len(answers)} releases are in {directory}; keep {file} from their readers")

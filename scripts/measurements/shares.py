@@ -71,8 +71,8 @@ def _release(
 
 
 def _processor_seconds(running: Iterable[Popen[str]]) -> float:
-    fields = (Path(f"/proc/{each.pid}/stat").read_text().rpartition(")")[2].split() for each in running)
-    return sum(int(each[11]) + int(each[12]) for each in fields) / os.sysconf("SC_CLK_TCK")
+    fields = (Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split() for process in running)
+    return sum(int(field[11]) + int(field[12]) for field in fields) / os.sysconf("SC_CLK_TCK")
 
 
 if __name__ == "__main__":

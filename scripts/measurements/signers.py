@@ -111,7 +111,7 @@ def _run_tests(only: str) -> Iterator[tuple[str, str, str]]:
     for test in tests:
         what = test.attrib["name"].removeprefix("test_").replace("_", " ")
         if test.attrib["classname"].endswith("test_formats"):
-            what = ", ".join(each.name for each in FORMATS)
+            what = ", ".join(package_format.name for package_format in FORMATS)
         if len(test) == 0:
             yield "passed", what, ""
         elif test[0].tag == "skipped":

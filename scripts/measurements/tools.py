@@ -73,12 +73,12 @@ def main() -> int:
     if arguments.deep and not shutil.which("olareg"):
         _run(FETCH_REGISTRY)
     versions = {
-        each: _find_version(each, fetch=arguments.deep)
-        for each in TOOLS
-        if re.search(arguments.only, each.name)
+        tool: _find_version(tool, fetch=arguments.deep)
+        for tool in TOOLS
+        if re.search(arguments.only, tool.name)
     }
     with TemporaryDirectory() as directory:
-        answers = _judge([each for each in versions if versions[each] is not None], Path(directory))
+        answers = _judge([tool for tool in versions if versions[tool] is not None], Path(directory))
     print("| tool | demands the whole quorum | once it is revoked | the same, with files from before |")
     print("|---|---|---|---|")
     for tool, version in versions.items():
@@ -94,7 +94,7 @@ def _cells(tool: Tool, answers: Sequence[bool] | None) -> str:
     if answers is None:
         return "**not tried**: it is not installed | |"
     demands = tool.demands if _is_right(answers) else "**WRONG**: see what it said"
-    return " | ".join([demands, *("**accepts**" if each else "refuses" for each in answers[-2:])])
+    return " | ".join([demands, *("**accepts**" if answer else "refuses" for answer in answers[-2:])])
 
 
 def _find_version(tool: Tool, *, fetch: bool) -> str | None:
@@ -121,7 +121,7 @@ def _judge(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         if not _accepts(_EXPORTS, right, own, expected=True):
             raise RuntimeError("nothing was exported")
         answers = {
-            tool: [_accepts(tool.command, each, own, expected=each is right) for each in offers]
+            tool: [_accepts(tool.command, offer, own, expected=offer is right) for offer in offers]
             for tool in tools
         }
         acme.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
@@ -133,7 +133,7 @@ def _judge(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         shutil.copy(right.directory / "widget.tar.gz", after.directory)
         shutil.copy(after.directory / "status.json", right.directory)
         for tool in tools:
-            answers[tool] += [_accepts(tool.command, each, own, expected=None) for each in (after, right)]
+            answers[tool] += [_accepts(tool.command, offer, own, expected=None) for offer in (after, right)]
         return answers
 
 
@@ -163,14 +163,14 @@ def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Pa
     short, request = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
     for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
         platforms = inspect_image(short.repository, short.digest).platforms
-        for digest in (short.digest, *(each.digest for each in platforms)):
+        for digest in (short.digest, *(platform.digest for platform in platforms)):
             referrers.remove_signatures(short.repository, digest, mark)
         for kind in (BUNDLE, BUNDLE_TYPE):
             referrers.remove_attachments(short.repository, short.digest, kind, mark)
     approvals = short.directory / "widget@1.1.approvals"
     (approvals / "carol.sigstore.json").unlink()
-    for each in approvals.glob("*.sigstore.json"):
-        referrers.push_attachment(short.repository, short.digest, BUNDLE, each.read_bytes())
+    for path in approvals.glob("*.sigstore.json"):
+        referrers.push_attachment(short.repository, short.digest, BUNDLE, path.read_bytes())
     other = _push(host, "other", directory / "another file")
     for offer in (short, other):
         shutil.copytree(

@@ -39,7 +39,7 @@ def make_release(directory: Path, scratch: Path) -> None:
         (directory / f"requirements-{name}.txt").write_text(pins + ours)
 
     programs = map(Path, run("scripts/build-verifier", "all", DIST=str(directory)).splitlines())
-    inside = {each.name: [*components.list_go_modules(each)] for each in programs}
+    inside = {path.name: [*components.list_go_modules(path)] for path in programs}
     run("scripts/build-action", DIST=str(scratch))
     pack(scratch / "github-action", directory / f"{stem}-github-action.tar", at)
 
@@ -50,7 +50,7 @@ def make_release(directory: Path, scratch: Path) -> None:
 
     listed = components.write_components(version, commit, inside)
     (directory / f"{stem}.cdx.json").write_text(listed)
-    sums = "".join(f"{sha256_of(each)}  {each.name}\n" for each in sorted(directory.iterdir()))
+    sums = "".join(f"{sha256_of(path)}  {path.name}\n" for path in sorted(directory.iterdir()))
     (directory / "SHA256SUMS").write_text(sums)
 
 

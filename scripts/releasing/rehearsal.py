@@ -132,7 +132,7 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
         agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
     try:
         waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
-        ended = [team.finish(each, ends=None).exit for each in waits]
+        ended = [team.finish(process, ends=None).exit for process in waits]
         expect("the rebuilder approves, and the release is published", ended == [0, 0])
     finally:
         agent.terminate()
@@ -151,9 +151,9 @@ def install(team: ProcessOrg, version: str) -> None:
     verifiers = [installed / "quorumseal", "verify"], [files / "quorumseal-verify-linux-amd64"]
 
     def verify() -> list[int]:
-        lines = ([*each, *options.split()[1:]] for each in verifiers)
+        lines = ([*verifier, *options.split()[1:]] for verifier in verifiers)
         return [
-            subprocess.run(each, cwd=download, capture_output=True, check=False).returncode for each in lines
+            subprocess.run(line, cwd=download, capture_output=True, check=False).returncode for line in lines
         ]
 
     expect("the installed wheel and the released Go program verify the release", verify() == [0, 0])

@@ -53,17 +53,22 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    consent, words = ApprovalOptions.of(arguments), [*filter(None, [arguments.release]), *arguments.files]
+    approval_options, words = (
+        ApprovalOptions.of(arguments),
+        [*filter(None, [arguments.release]), *arguments.files],
+    )
     if arguments.reapprove and arguments.request is not None:
         raise UserFacingError("usage.arguments", "--reapprove means many requests", "Leave out --request.")
     release = None if arguments.reapprove else parse_release(words.pop(0) if words else "")
-    sources = ArtifactSources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
+    sources = ArtifactSources(
+        paths=tuple(words), download=arguments.download, may_ask=not approval_options.yes
+    )
     with open_context(arguments) as context, private_directory() as directory:
         if release is not None:
-            return _approve(context, release, arguments.request, sources, consent, directory)
+            return _approve(context, release, arguments.request, sources, approval_options, directory)
         from signer_agent.requests.reapproval import approve_again
 
-        return approve_again(context, sources, consent, directory)
+        return approve_again(context, sources, approval_options, directory)
 
 
 def _approve(
@@ -71,27 +76,33 @@ def _approve(
     release: ReleaseId,
     prefix: str | None,
     sources: ArtifactSources,
-    consent: ApprovalOptions,
+    approval_options: ApprovalOptions,
     directory: str,
 ) -> int:
-    agent, case = context.agent, context.choose(release, prefix)
-    request, subject = case.request, subject_words(case.request)
+    agent, ceremony_state = context.agent, context.choose(release, prefix)
+    request, subject = ceremony_state.request, subject_words(ceremony_state.request)
     approved = approved_roles(agent, request)
-    if approved and consent.roles <= approved and (case.ending is None or case.is_committed):
+    if (
+        approved
+        and approval_options.roles <= approved
+        and (ceremony_state.ending is None or ceremony_state.is_committed)
+    ):
         return context.finish(release, f"You have already approved {subject}.")
-    context.check_open(case)
-    draft = draft_approval(agent, request, consent)
+    context.check_open(ceremony_state)
+    draft = draft_approval(agent, request, approval_options)
     check_may_approve(agent, draft, request)
-    if consent.yes and prefix is None:
+    if approval_options.yes and prefix is None:
         check_is_last_shown(context, request)
 
-    review = review_case(agent, case, sources, directory)
+    review = review_case(agent, ceremony_state, sources, directory)
     draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
     remember_shown(context, request)
     which = "" if prefix is None else f" {request_option(request)}"
     check_approvable(review.files, context.command(f"reject {release.word}{which} --reason TEXT"))
-    draft, despite = state_checks(context, draft, review, consent), despite_words(review.warnings)
-    why = obtain_consent(context, f"Approve {subject}{approval_words([draft])}{despite}?", review, consent)
+    draft, despite = state_checks(context, draft, review, approval_options), despite_words(review.warnings)
+    why = obtain_consent(
+        context, f"Approve {subject}{approval_words([draft])}{despite}?", review, approval_options
+    )
 
     sign_approval(agent, draft, review, why)
     forget_shown(context, request)

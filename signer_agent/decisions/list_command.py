@@ -38,20 +38,20 @@ def run(arguments: Namespace) -> int:
     with open_context(arguments, needs_coordinator=False) as context:
         releases = _order_releases(context, arguments.product, arguments.limit + 1)
         records = context.agent.records(releases[: arguments.limit])
-        records.sort(key=lambda each: not each.awaits(context.name))
+        records.sort(key=lambda record: not record.awaits(context.name))
         has_more = len(releases) > len(records)
         backlog = find_backlog(context.agent.state, context.agent.history, at=now())
         to_resume, to_renew = backlog.to_resume.get(context.name, []), backlog.to_renew.get(context.name, [])
         if context.as_json:
             again = {
-                "to_resume": [case.release for case in to_resume],
-                "to_renew": [case.release for case in to_renew],
+                "to_resume": [ceremony_state.release for ceremony_state in to_resume],
+                "to_renew": [ceremony_state.release for ceremony_state in to_renew],
             }
             print_json({"releases": plain(records), "more": has_more, "current": context.is_current, **again})
         else:
             _draw(context, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
             if context.agent.state.policy.expires <= now():
-                context.screen.say(Severity.ALARM, "The policy has expired, so nothing can be released.")
+                context.screen.say(Severity.CRITICAL, "The policy has expired, so nothing can be released.")
                 context.screen.command("The root must renew it:", context.command("policy edit --renew"))
     return ExitCode.DONE
 
@@ -65,15 +65,22 @@ def _order_releases(context: CommandContext, product: str | None, count: int) ->
         raise UserFacingError(
             "usage.arguments", f"There is no product {product}", "See which:", command=command
         )
-    waiting = [each for each in state.open.values() if product in (None, each.request.product)]
+    waiting = [each for each in state.open_ceremonies.values() if product in (None, each.request.product)]
     waiting.sort(
-        key=lambda case: (
-            not any(context.name in each.awaited for each in tally_of(case.ceremony, state.blocked).seats),
-            case.request.action.releases and not case.request.action.is_temporary,  # emergencies first
-            case.deadline,
+        key=lambda ceremony_state: (
+            not any(
+                context.name in role_tally.awaited
+                for role_tally in tally_of(ceremony_state.ceremony, state.blocked).seats
+            ),
+            ceremony_state.request.action.releases
+            and not ceremony_state.request.action.is_temporary,  # emergencies first
+            ceremony_state.deadline,
         )
     )
-    releases = [*(ReleaseId.of(each.request) for each in waiting), *(ReleaseId(*each[1:]) for each in newest)]
+    releases = [
+        *(ReleaseId.of(state.request) for state in waiting),
+        *(ReleaseId(*each[1:]) for each in newest),
+    ]
     return list(dict.fromkeys(releases))
 
 
@@ -85,7 +92,7 @@ def _draw(
     to_resume: int,
     to_renew: int,
 ) -> None:
-    screen, mine = context.screen, [each for each in records if each.awaits(context.name)]
+    screen, mine = context.screen, [record for record in records if record.awaits(context.name)]
     if to_resume:
         screen.say(Severity.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
     if to_renew:
@@ -104,8 +111,8 @@ def _draw(
     if has_more:
         screen.line("There are more: --limit says how many to list.")
     release = ReleaseId(records[0].product, records[0].version)
-    still_open = [each for each in records[0].requests if each.is_open]
-    awaiting = next((each.digest for each in still_open if context.name in each.awaits), None)
+    still_open = [request for request in records[0].requests if request.is_open]
+    awaiting = next((request.digest for request in still_open if context.name in request.awaits), None)
     if to_resume:
         screen.command("Resume all of your requests:", context.command("request --reapprove"))
     elif to_renew:
@@ -114,7 +121,9 @@ def _draw(
         screen.command("More about one:", context.command(f"show {release.word}"))
     else:
         which = (
-            f" {request_option(context.agent.state.open[awaiting].request)}" if len(still_open) > 1 else ""
+            f" {request_option(context.agent.state.open_ceremonies[awaiting].request)}"
+            if len(still_open) > 1
+            else ""
         )
         screen.command("Look at the first:", context.command(f"review {release.word}{which}"))
 

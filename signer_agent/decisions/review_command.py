@@ -11,7 +11,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_next, draw_review
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.last_reviewed import remember_shown
@@ -49,13 +49,16 @@ def run(arguments: Namespace) -> int:
         ArtifactSources(paths=tuple(arguments.files), download=arguments.download),
     )
     with open_context(arguments, needs_coordinator=False) as context, private_directory() as directory:
-        case, screen = context.choose(release, arguments.request), context.screen
-        review, record = review_case(context.agent, case, sources, directory), context.record(release)
-        evidence = read_evidence(context.agent, case)
+        ceremony_state, screen = context.choose(release, arguments.request), context.screen
+        review, record = (
+            review_case(context.agent, ceremony_state, sources, directory),
+            context.record(release),
+        )
+        evidence = read_evidence(context.agent, ceremony_state)
         if arguments.evidence_to is not None:
             save_evidence(evidence, arguments.evidence_to)
-        if case.ending is None:
-            remember_shown(context, case.request)
+        if ceremony_state.ending is None:
+            remember_shown(context, ceremony_state.request)
         wants_diff, diff = arguments.diff or arguments.html or arguments.repository is not None, None
         if wants_diff:
             from signer_agent.review.diff import show_change
@@ -67,19 +70,23 @@ def run(arguments: Namespace) -> int:
             print_json(
                 {
                     "record": plain(record),
-                    "request": case.request.digest,
+                    "request": ceremony_state.request.digest,
                     "findings": plain(review.findings),
                     "diff": diff,
                 }
             )
             return ExitCode.DONE
 
-        draw_review(screen, record, context.viewer, case.request.digest, review.findings)
+        draw_review(screen, record, context.viewer, ceremony_state.request.digest, review.findings)
         if arguments.evidence_to is not None:
             screen.say(
-                Severity.FACT, f"{as_word(arguments.evidence_to)} has {count_text(len(evidence), 'file')}."
+                Severity.FACT,
+                f"{shell_quote(arguments.evidence_to)} has {count_text(len(evidence), 'file')}.",
             )
-        if case.ending is not None or context.name not in record.request(case.request.digest).awaits:
+        if (
+            ceremony_state.ending is not None
+            or context.name not in record.request(ceremony_state.request.digest).awaits
+        ):
             draw_next(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()
@@ -94,7 +101,7 @@ def run(arguments: Namespace) -> int:
 
 def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str]:
     """Recommend no approval that would be refused."""
-    request, codes = review.request, {each.code for each in review.warnings}
+    request, codes = review.request, {finding.code for finding in review.warnings}
     which = ReleaseId.of(request).word + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review it again:", f"review {which}"
@@ -107,9 +114,14 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
         )
     if OTHER_BYTES in codes:
         return "If your copy is the right one:", f"reject {which} --reason TEXT"
-    if FILES_MISSING in codes and all(each.uri for each in request.artifacts):
+    if FILES_MISSING in codes and all(subject.uri for subject in request.artifacts):
         return "Once you can read the registry:", f"review {which}"
     if FILES_MISSING in codes:
         return "Name your copies:", f"review {which} FILE"
-    words = ["approve", which, *map(as_word, sources.paths), *(["--download"] if sources.download else [])]
+    words = [
+        "approve",
+        which,
+        *map(shell_quote, sources.paths),
+        *(["--download"] if sources.download else []),
+    ]
     return "Approve it, or reject:", " ".join(words)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from quorumseal.cli.prompts import add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import code_of_log, fingerprint
+from quorumseal.governance.formatting import fingerprint, format_log_verification_code
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
@@ -16,7 +16,7 @@ from quorumseal.rules.notes import KeyBlock
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization.screens import CARRY, open_screen
@@ -68,14 +68,14 @@ def run(arguments: Namespace) -> int:
 
 def _choose_keys(agent: Agent, state: LogState, name: str, chosen: Sequence[str]) -> list[Key]:
     listed = {fingerprint(key): key for key in keyring_of(state.policy).keys_of(name)}
-    known = {each.name for each in state.policy.signers}
+    known = {signer.name for signer in state.policy.signers}
     command = agent.home.command("policy show --keys")
     if name not in known and all(owner != name for owner, _ in owners_in(agent.history).values()):
         raise UserFacingError(
-            "key.unknown", f"No policy has listed {as_word(name)}", "See who is there:", command=command
+            "key.unknown", f"No policy has listed {shell_quote(name)}", "See who is there:", command=command
         )
     if unknown := set(chosen) - listed.keys():
-        reason = f"The policy lists no key {as_word(min(unknown))} for {name}"
+        reason = f"The policy lists no key {shell_quote(min(unknown))} for {name}"
         raise UserFacingError("key.unknown", reason, "See their keys:", command=command)
     return [key for each, key in listed.items() if each in chosen or not chosen]
 
@@ -105,7 +105,7 @@ def _block(
     screen.say(Severity.WAITING, f"Block these keys of {name}? Only a new policy can unblock them.")
     agent_key = keyring_of(state.policy).agents.get(name)
     screen.facts(("agent" if key == agent_key else "key", fingerprint(key)) for key in keys)
-    left = [each for each in state.root.signers if {key.id for key in each.keys} - ids - state.blocked]
+    left = [signer for signer in state.root.signers if {key.id for key in signer.keys} - ids - state.blocked]
     if len(left) < count_seats(state.root.quorum):
         warning = "The root cannot do without them. If one is a spare key, name only the others with --key"
         screen.say(Severity.WARNING, warning, indent=GAP)
@@ -131,15 +131,17 @@ def _invite(agent: Agent, name: str) -> Invitation:
     )
 
 
-def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | None, mark: Severity) -> None:
-    screen.say(mark, f"The keys of {name} are blocked. Consumers trust them until they are revoked.")
+def _draw_blocked(
+    agent: Agent, screen: Screen, name: str, invitation: str | None, severity: Severity
+) -> None:
+    screen.say(severity, f"The keys of {name} are blocked. Consumers trust them until they are revoked.")
     if invitation is None:
         screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")
     else:
-        code = code_of_log(agent.state).replace(" ", "")
+        code = format_log_verification_code(agent.state).replace(" ", "")
         screen.command(
             f"Give {name} this for a new machine, by no way that the thief can read or write:",
-            f"quorumseal join {as_word(invitation)} --code {code}",
+            f"quorumseal join {shell_quote(invitation)} --code {code}",
         )
     screen.command(
         "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT")

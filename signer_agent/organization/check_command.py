@@ -14,7 +14,7 @@ from quorumseal.governance.proposal_checks import check_expiry
 from quorumseal.governance.review import review_change
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
@@ -34,37 +34,39 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    home, file = AgentHome.find(arguments.home), as_word(arguments.file)
-    plan = read_policy_file(arguments.file)
-    if home.has_joined and home.read_trust() and home.read_settings().organisation == plan.organisation:
+    home, file = AgentHome.find(arguments.home), shell_quote(arguments.file)
+    config = read_policy_file(arguments.file)
+    if home.has_joined and home.read_trust() and home.read_settings().organisation == config.organisation:
         with open_agent(arguments) as agent:
-            _check_change(agent, plan, file, as_json=arguments.json)
+            _check_change(agent, config, file, as_json=arguments.json)
     else:
-        _check_founding(plan, file, as_json=arguments.json)
+        _check_founding(config, file, as_json=arguments.json)
     return ExitCode.DONE
 
 
-def _check_change(agent: Agent, plan: PolicyConfig, file: str, *, as_json: bool) -> None:
-    memory = read_memory(agent)
-    review = review_change(draft_checked(agent, plan, PolicyEditOptions(), memory), memory, at=now())
+def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: bool) -> None:
+    policy_context = read_memory(agent)
+    review = review_change(
+        draft_checked(agent, config, PolicyEditOptions(), policy_context), policy_context, at=now()
+    )
     if as_json:
         print_json({"done": True, "differences": plain(review.differences), "warnings": review.warnings})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{file} could be the next policy of {plan.organisation}.")
+    screen.say(Severity.FACT, f"{file} could be the next policy of {config.organisation}.")
     draw_review(screen, review)
     screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
 
-def _check_founding(plan: PolicyConfig, file: str, *, as_json: bool) -> None:
-    root, policy = rehearse_founding(plan, at=now())
+def _check_founding(config: PolicyConfig, file: str, *, as_json: bool) -> None:
+    root, policy = rehearse_founding(config, at=now())
     check_expiry(policy, now())
     lines, warnings = describe(root, policy, with_keys=False), advise(root, policy, at=now())
     if as_json:
         print_json({"done": True, "description": lines, "warnings": warnings})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{file} could found {plan.organisation}.")
+    screen.say(Severity.FACT, f"{file} could found {config.organisation}.")
     screen.facts(lines)
     draw_marked(screen, Severity.WARNING, warnings)
-    screen.command("To found it:", f"quorumseal coordinator init {plan.organisation} --policy {file}")
+    screen.command("To found it:", f"quorumseal coordinator init {config.organisation} --policy {file}")

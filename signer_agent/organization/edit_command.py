@@ -13,13 +13,13 @@ from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_config import PolicyConfig, plan_of
 from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
 from signer_agent.replica.errors import explain
@@ -68,7 +68,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    wishes = PolicyEditOptions(
+    edit_options = PolicyEditOptions(
         add=dict(arguments.add),
         as_machines=arguments.machine,
         remove=frozenset(arguments.remove),
@@ -83,21 +83,21 @@ def run(arguments: Namespace) -> int:
     with open_agent(arguments) as agent:
         state = agent.sync_if_possible()
         proposals.check_may_propose(agent)
-        plan = plan_of(state.root, state.policy)
+        config = plan_of(state.root, state.policy)
         edited = (
-            _edit(agent, plan)
-            if arguments.file is None and wishes == PolicyEditOptions(is_unattended=arguments.yes)
+            _edit(agent, config)
+            if arguments.file is None and edit_options == PolicyEditOptions(is_unattended=arguments.yes)
             else None
         )
         file = edited or arguments.file
         try:
-            plan = plan if file is None else read_policy_file(file)
-            _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+            config = config if file is None else read_policy_file(file)
+            _propose(agent, config, edit_options, yes=arguments.yes, as_json=arguments.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
                 error.warnings = (
-                    f"Your text is kept. To go on with it, give {as_word(edited)} to policy edit.",
+                    f"Your text is kept. To go on with it, give {shell_quote(edited)} to policy edit.",
                 )
             raise error from None
         if edited:
@@ -106,34 +106,34 @@ def run(arguments: Namespace) -> int:
 
 
 def read_policy_file(path: str) -> PolicyConfig:
-    return read_plan(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"))
+    return read_policy_config(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"))
 
 
 def draft_checked(
-    agent: Agent, plan: PolicyConfig, wishes: PolicyEditOptions, memory: PolicyContext
+    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, policy_context: PolicyContext
 ) -> Proposal:
-    if plan.organisation != memory.state.root.organisation:
-        reason = f"This is a policy of {plan.organisation}, and you are in {memory.state.root.organisation}"
+    if config.organisation != policy_context.state.root.organisation:
+        reason = f"This is a policy of {config.organisation}, and you are in {policy_context.state.root.organisation}"
         raise UserFacingError(
             "policy.mistake", reason, "Start from yours:", command=agent.home.command("policy show --toml")
         )
-    enrollments = proposals.open_enrollments(agent.link.get_pending(), memory.state)
-    proposal = draft_change(plan, wishes, enrollments, memory, at=now())
-    check_change(proposal, memory, at=now())
+    enrollments = proposals.open_enrollments(agent.link.get_pending(), policy_context.state)
+    proposal = draft_change(config, edit_options, enrollments, policy_context, at=now())
+    check_change(proposal, policy_context, at=now())
     return proposal
 
 
-def propose_for_add_on(arguments: Namespace, plan: PolicyConfig, wishes: PolicyEditOptions) -> None:
+def propose_for_add_on(arguments: Namespace, config: PolicyConfig, edit_options: PolicyEditOptions) -> None:
     with open_agent(arguments) as agent:
-        _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+        _propose(agent, config, edit_options, yes=arguments.yes, as_json=arguments.json)
 
 
 def _propose(
-    agent: Agent, plan: PolicyConfig, wishes: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> None:
-    memory = proposals.read_memory(agent)
-    state, proposal = memory.state, draft_checked(agent, plan, wishes, memory)
-    if not wishes.renew and not compare_policies(
+    policy_context = proposals.read_memory(agent)
+    state, proposal = policy_context.state, draft_checked(agent, config, edit_options, policy_context)
+    if not edit_options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy
     ):
         command = agent.home.command("policy show")
@@ -141,10 +141,12 @@ def _propose(
             "policy.unchanged", "That would change nothing", "See what holds:", command=command
         )
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
+    proposals.show_and_sign(
+        agent, proposal, policy_context, since=edit_options.since, yes=yes, as_json=as_json
+    )
 
 
-def _edit(agent: Agent, plan: PolicyConfig) -> str:
+def _edit(agent: Agent, config: PolicyConfig) -> str:
     file = str(agent.home.directory / "policy.toml")
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
     next_step = "Write it to a file, edit that, and give it to policy edit:"
@@ -153,12 +155,12 @@ def _edit(agent: Agent, plan: PolicyConfig) -> str:
         raise UserFacingError(
             "usage.no_terminal", "There is nobody to edit the policy", next_step, command=command
         )
-    replace_file(file, write_plan(plan).encode())
+    replace_file(file, write_policy_config(config).encode())
     with suppress(OSError, ValueError):
         if subprocess.run([*shlex.split(editor or "vi"), file], check=False).returncode == 0:  # noqa: S603 - the user's own
             return file
     raise UserFacingError(
-        "usage.editor", f"The editor {as_word(editor or 'vi')} has failed", next_step, command=command
+        "usage.editor", f"The editor {shell_quote(editor or 'vi')} has failed", next_step, command=command
     )
 
 

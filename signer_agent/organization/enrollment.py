@@ -14,7 +14,7 @@ from quorumseal.keys.sources import create_key_file, read_public_key
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation
 from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
 from signer_agent.agent import Agent
@@ -38,11 +38,11 @@ def prepare_home(
     """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
     earlier = home.read_settings() if home.has_joined else None
     if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
-        reason = f"{as_word(str(home.directory))} is the home of {earlier.name} of {earlier.organisation}"
+        reason = f"{shell_quote(str(home.directory))} is the home of {earlier.name} of {earlier.organisation}"
         raise UserFacingError("usage.home", reason, "Name another directory with --home.")
     is_settled = home.read_trust() is not None and not is_air_gapped
     if choice.is_new and is_settled and not _is_enrolled_by(home, invitation):
-        reason = f"{as_word(str(home.directory))} has keys already, and joining again would keep them"
+        reason = f"{shell_quote(str(home.directory))} has keys already, and joining again would keep them"
         raise UserFacingError(
             "usage.home", reason, "If they are lost or stolen, move that directory away first."
         )
@@ -86,8 +86,8 @@ def enroll(agent: Agent, invitation: Invitation) -> None:
     if agent.is_air_gapped:
         agent.link.enroll(envelope)
         return
-    with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as link:
-        link.enroll(envelope)
+    with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as transport:
+        transport.enroll(envelope)
     replace_file(str(agent.home.directory / _ENROLLED), voucher.id.encode())
 
 

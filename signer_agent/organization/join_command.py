@@ -11,12 +11,12 @@ from quorumseal.cli.prompts import add_yes_option, ask, can_ask
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import code_of_log, fingerprint, root_text
+from quorumseal.governance.formatting import fingerprint, format_log_verification_code, root_text
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
@@ -96,8 +96,8 @@ def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
     """A line for a home that has joined comes from a new log, which waits for the root."""
     state = agent.sync_if_possible()
     proposed = open_proposals(agent.link.get_pending(), agent)
-    new_logs = [each for each in proposed if each.policy.log.origin != state.policy.log.origin]
-    if not new_logs or all(each.name != agent.settings.name for each in state.root.signers):
+    new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
+    if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
         return False
     if arguments.code is not None:
         check_code_of_policy(arguments.code, new_logs[0].policy)
@@ -137,7 +137,8 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
             return
     try:
         screen.say(
-            Severity.FACT, f"Your agent starts when you log in, by {as_word(str(start_at_login(agent.home)))}"
+            Severity.FACT,
+            f"Your agent starts when you log in, by {shell_quote(str(start_at_login(agent.home)))}",
         )
     except UserFacingError as error:  # joining is done all the same
         screen.say(Severity.WARNING, f"{error}.")
@@ -158,7 +159,7 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
 def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
     settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
     if as_json:
-        code = code_of_log(state)
+        code = format_log_verification_code(state)
         print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
     elif settings.key is None:
         screen.say(Severity.PROVED, f"You have joined {settings.organisation}, to read its log.")
@@ -171,7 +172,7 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
 
 def _draw_consumers_lines(agent: Agent, state: LogState, screen: Screen) -> None:
     product = min(
-        each for rule in state.policy.rules if rule.action is Action.RELEASE for each in rule.products
+        product for rule in state.policy.rules if rule.action is Action.RELEASE for product in rule.products
     )
     screen.say(
         Severity.PROVED, f"{state.root.organisation} is founded, and you are in it as {agent.settings.name}."

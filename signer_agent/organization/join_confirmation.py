@@ -12,7 +12,11 @@ from typing import Final
 from quorumseal.cli.prompts import ask, confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import code_of, code_of_log, expiry_text
+from quorumseal.governance.formatting import (
+    expiry_text,
+    format_log_verification_code,
+    format_verification_code,
+)
 from quorumseal.governance.proposal_checks import check_founding
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
@@ -23,8 +27,8 @@ from quorumseal.rules.policies import load_policy
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
-    check_follows,
     check_size,
+    check_valid_successor,
     merge_proposals,
     sign_proposal,
 )
@@ -81,10 +85,12 @@ class JoinConfirmation:
         if not pending.proposals:
             self._wait_for(tuple(visible(name, limit=64) for name in pending.invited), "join")
             return None
-        check_follows(pending.proposals[0], None, MemoryStore())  # first, for it bounds all other work
+        check_valid_successor(
+            pending.proposals[0], None, MemoryStore()
+        )  # first, for it bounds all other work
         proposal = merge_proposals(None, pending.proposals[0], None)
         if agent.settings.key is not None and any(
-            each.name == agent.settings.name for each in proposal.policy.signers
+            signer.name == agent.settings.name for signer in proposal.policy.signers
         ):
             proposal = self._sign(proposal)
         self._wait_for(awaited_signers(proposal, None), "sign")
@@ -114,7 +120,7 @@ class JoinConfirmation:
 
     def _confirm_founding(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen, name = self._screen, self._agent.settings.name
-        others = names_text(each.name for each in policy.signers if each.keys and each.name != name)
+        others = names_text(signer.name for signer in policy.signers if signer.keys and signer.name != name)
         until = expiry_text(policy.expires)
         screen.say(
             Severity.WAITING, f"Found {root.organisation}, with {others}? These rules hold until {until}."
@@ -123,7 +129,7 @@ class JoinConfirmation:
         screen.say(Severity.PROVED, f"Your keys are in it, and no others under the name {name}", indent=GAP)
         if self._code is None:
             heading = "Call the others: only if all see this code are their keys really theirs."
-            draw_code(screen, heading, code_of(policy.digest))
+            draw_code(screen, heading, format_verification_code(policy.digest))
         else:
             check_code_of_policy(self._code, policy)
         self._confirm(signs=signs)
@@ -170,7 +176,7 @@ class JoinConfirmation:
             )
         if self._code is None:
             heading = "Call a colleague: quorumseal policy show must give them this code."
-            draw_code(self._screen, heading, code_of_log(state))
+            draw_code(self._screen, heading, format_log_verification_code(state))
             self._screen.line("If theirs has another number before the colon, give it to join --code.")
         else:
             in_force = load_policy(self._agent.history, state.policy.digest)

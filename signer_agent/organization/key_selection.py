@@ -18,7 +18,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class KeyOptions(Frozen):
@@ -90,8 +90,10 @@ def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
 
 def _ask_which(sources: list[str], screen: Screen) -> str | None:
     screen.line("With which key will you sign?")
-    answers: dict[str, str | None] = {str(number): each for number, each in enumerate(sources, start=1)}
-    screen.facts([*((number, as_word(each or "")) for number, each in answers.items()), ("n", "a new key")])
+    answers: dict[str, str | None] = {str(number): source for number, source in enumerate(sources, start=1)}
+    screen.facts(
+        [*((number, shell_quote(each or "")) for number, each in answers.items()), ("n", "a new key")]
+    )
     answers |= {"": sources[0], "n": None}
     while (answer := ask("Enter takes 1: ").lower()) not in answers:
         pass
@@ -104,7 +106,7 @@ def _new_passphrase(choice: KeyOptions) -> bytes | None:
     if choice.passphrase_file is not None:
         if passphrase := read_passphrase(str(choice.passphrase_file), ""):
             return passphrase
-        reason = f"The first line of {as_word(str(choice.passphrase_file))} is empty"
+        reason = f"The first line of {shell_quote(str(choice.passphrase_file))} is empty"
         raise UserFacingError("usage.file", reason, "Write a passphrase there, or use --no-passphrase.")
     if not can_ask():
         reason = "A new key needs a passphrase, and there is nobody to ask"

@@ -14,7 +14,7 @@ from quorumseal.frozen import plain
 from quorumseal.governance.changes import doubted_since
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.formatting import all_of, root_text
-from quorumseal.governance.policy_context import PolicyContext, recall
+from quorumseal.governance.policy_context import PolicyContext, load_policy_context
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change, sponsors_of
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import unlock_key
@@ -62,7 +62,7 @@ def add_key_change_options(parser: ArgumentParser) -> None:
 
 def read_memory(agent: Agent) -> PolicyContext:
     """The log may be behind or gone: then a proposal is how a new one starts."""
-    return recall(agent.sync_if_possible(), agent.history, agent.replica.count_stored_before)
+    return load_policy_context(agent.sync_if_possible(), agent.history, agent.replica.count_stored_before)
 
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
@@ -70,7 +70,7 @@ def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enr
     for envelope in pending.enrollments:
         with suppress(QuorumsealError):
             found.append(open_enrollment(envelope))
-    return [each for each in found if each.organisation == state.root.organisation]
+    return [enrollment for enrollment in found if enrollment.organisation == state.root.organisation]
 
 
 def name_of(proposal: Proposal) -> str:
@@ -94,17 +94,17 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
 def show_and_sign(
     agent: Agent,
     proposal: Proposal,
-    memory: PolicyContext,
+    policy_context: PolicyContext,
     *,
     since: datetime | None,
     yes: bool,
     as_json: bool,
 ) -> None:
-    state, screen = memory.state, open_screen(as_json=as_json)
+    state, screen = policy_context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
     is_assumed = bool(revoked) and since is None and not sponsors_of(proposal, state)
-    theft = doubted_since(revoked, memory, at=now()) if is_assumed else since
-    review = review_change(proposal, memory, since=theft, at=now())
+    theft = doubted_since(revoked, policy_context, at=now()) if is_assumed else since
+    review = review_change(proposal, policy_context, since=theft, at=now())
     question = f"Change the policy of {state.root.organisation}?"
     screen.say(
         Severity.WAITING,
@@ -170,7 +170,9 @@ def report_proposal(
         adopted = is_adopted or is_claimed
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
         answer["outdated_release_keys"] = outdated_keys
-        answer["interrupted"] = [case.release for case in state.open.values()] if adopted else []
+        answer["interrupted"] = (
+            [ceremony_state.release for ceremony_state in state.open_ceremonies.values()] if adopted else []
+        )
         print_json(
             {
                 **answer,
@@ -239,26 +241,28 @@ def _draw_adopted(
 
 def _draw_interrupted(agent: Agent, screen: Screen) -> None:
     interrupted = find_interrupted(agent.state, agent.history, at=now())
-    if lost := [case.release for case, is_resumable in interrupted if not is_resumable]:
+    if lost := [ceremony_state.release for ceremony_state, is_resumable in interrupted if not is_resumable]:
         screen.say(
             Severity.WARNING,
             f"These interrupted requests cannot be resumed, so they must be made again: {names_text(lost)}.",
         )
-    if resumable := [case for case, is_resumable in interrupted if is_resumable]:
+    if resumable := [ceremony_state for ceremony_state, is_resumable in interrupted if is_resumable]:
         count = count_text(len(resumable), "interrupted request")
         screen.say(Severity.WAITING, f"{count} can be resumed without a second review.")
         if any(map(is_from_job, resumable)):
             screen.add("The coordinator resumes the requests of CI jobs by itself.")
-        if requesters := sorted({case.request.signer for case in resumable if not is_from_job(case)}):
+        if requesters := sorted(
+            {ceremony_state.request.signer for ceremony_state in resumable if not is_from_job(ceremony_state)}
+        ):
             screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
-        if any(case.ceremony.decisions for case in resumable):
+        if any(ceremony_state.ceremony.decisions for ceremony_state in resumable):
             screen.command("Then everyone who had approved runs:", "quorumseal approve --reapprove")
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
     """Whoever changes their key signs the next root with the old one, and its policy with the new one."""
     sources = filter(None, (agent.settings.key, agent.settings.next_key))
-    return [each for each in sources if find_key(each) in listed]
+    return [source for source in sources if find_key(source) in listed]
 
 
 def _since_option(since: datetime | None) -> str:

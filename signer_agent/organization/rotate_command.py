@@ -14,7 +14,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization.key_selection import ChosenKey, KeyOptions, find_key, make_key, sign_enrollment
 from signer_agent.organization.screens import CARRY, open_screen
@@ -98,7 +98,7 @@ def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool
     screen = open_screen(as_json=False)
     screen.say(Severity.WAITING, f"The new key counts once {root_text(state.root)} have signed.")
     if is_spare:
-        screen.add(f"Keep it away from this machine: {as_word(source)}")
+        screen.add(f"Keep it away from this machine: {shell_quote(source)}")
     if agent.is_air_gapped:
         screen.add(CARRY)
     screen.command("They run:", "quorumseal policy sign")

@@ -28,9 +28,9 @@ def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> 
     draw_marked(screen, Severity.WARNING, advise(root, policy, at=at))
 
 
-def draw_marked(screen: Screen, mark: Severity, sentences: Iterable[str]) -> None:
+def draw_marked(screen: Screen, severity: Severity, sentences: Iterable[str]) -> None:
     for sentence in sentences:
-        screen.say(mark, sentence, indent=GAP)
+        screen.say(severity, sentence, indent=GAP)
 
 
 def draw_code(screen: Screen, heading: str, code: str) -> None:
@@ -42,10 +42,12 @@ def draw_code(screen: Screen, heading: str, code: str) -> None:
 
 
 def draw_review(screen: Screen, review: ProposalReview) -> None:
-    width = max((len(each.about) for each in review.differences), default=0)
-    for each in review.differences:
+    width = max((len(change.about) for change in review.differences), default=0)
+    for policy_change in review.differences:
         screen.item(
-            each.about.ljust(width), each.text, mark=Severity.WARNING if each.weakens else Severity.FACT
+            policy_change.about.ljust(width),
+            policy_change.text,
+            mark=Severity.WARNING if policy_change.weakens else Severity.FACT,
         )
     if not review.differences:
         screen.say(Severity.FACT, "Nothing changes", indent=GAP)

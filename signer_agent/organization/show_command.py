@@ -7,10 +7,10 @@ from argparse import ArgumentParser, Namespace
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import all_of, code_of_log, expiry_text
+from quorumseal.governance.formatting import all_of, expiry_text, format_log_verification_code
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import owners_in
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.policy_summary import list_keys
 from quorumseal.governance.policy_warnings import advise
 from quorumseal.governance.review import awaited_text
@@ -50,7 +50,7 @@ def run(arguments: Namespace) -> int:
         if arguments.json:
             print_json(_to_json(agent, state))
         elif arguments.toml:
-            sys.stdout.write(write_plan(plan_of(state.root, state.policy)))
+            sys.stdout.write(write_policy_config(plan_of(state.root, state.policy)))
         elif arguments.keys:
             open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
         else:
@@ -74,10 +74,10 @@ def _current_trust(agent: Agent) -> TrustFile:
         )
     state = agent.sync()
     # An honest coordinator logs a status entry daily. A hostile one could otherwise hide a new root forever.
-    if state.ledger.at + MAX_STATUS_AGE + MAX_CLOCK_SKEW < now():
+    if state.witness_state.at + MAX_STATUS_AGE + MAX_CLOCK_SKEW < now():
         raise UserFacingError(
             "status.stale",
-            f"Cannot issue a trust file, because the coordinator's log ends on {time_text(state.ledger.at)}",
+            f"Cannot issue a trust file, because the coordinator's log ends on {time_text(state.witness_state.at)}",
             "It may be hiding a newer policy. Tell its operator, and compare the code with a colleague:",
             command=agent.home.command("policy show"),
         )
@@ -90,12 +90,18 @@ def _draw(agent: Agent, state: LogState) -> None:
     if at < policy.expires:
         screen.say(Severity.PROVED, f"{whose} holds until {until}.")
     else:
-        screen.say(Severity.ALARM, f"{whose} ended on {until}.")
+        screen.say(Severity.CRITICAL, f"{whose} ended on {until}.")
     draw_policy(screen, state.root, policy, at=at)
-    draw_code(screen, "The code of policy and log so far, for a newcomer to compare:", code_of_log(state))
+    draw_code(
+        screen,
+        "The code of policy and log so far, for a newcomer to compare:",
+        format_log_verification_code(state),
+    )
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
-    for name in sorted({each.name for each in open_enrollments(pending, state) if each.key}):
+    for name in sorted(
+        {enrollment.name for enrollment in open_enrollments(pending, state) if enrollment.key}
+    ):
         screen.say(
             Severity.CLAIM,
             f"Somebody has enrolled {'another key' if name in keyring.signing else 'keys'} as {name}",
@@ -105,29 +111,30 @@ def _draw(agent: Agent, state: LogState) -> None:
         screen.command("To revoke them:", agent.home.command("policy sign"))
         options = " ".join(f"--unblock {name}" for name in blocked)
         screen.command("Or, if they were not stolen:", agent.home.command(f"policy edit {options}"))
-    for each in open_proposals(pending, agent):
+    for proposal in open_proposals(pending, agent):
         screen.say(
             Severity.WAITING,
-            f"A proposal waits for {awaited_text(each, state) or 'the coordinator to adopt it'}",
+            f"A proposal waits for {awaited_text(proposal, state) or 'the coordinator to adopt it'}",
         )
-        screen.command("To read it:", agent.home.command(f"policy sign {name_of(each)}"))
+        screen.command("To read it:", agent.home.command(f"policy sign {name_of(proposal)}"))
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
     proposed = open_proposals(agent.pending_if_possible(), agent)
     return {
         "done": True,
-        "code": code_of_log(state),
+        "code": format_log_verification_code(state),
         "root": state.root.to_json(),
         "policy": state.policy.to_json(),
-        "toml": write_plan(plan_of(state.root, state.policy))
+        "toml": write_policy_config(plan_of(state.root, state.policy))
         if isinstance(state.settings, PolicySettings)
         else None,
         "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
         "blocked": _blocked_names(state),
         "warnings": advise(state.root, state.policy, at=now()),
         "proposals": [
-            {"proposal": name_of(each), "awaited": awaited_signers(each, state)} for each in proposed
+            {"proposal": name_of(proposal), "awaited": awaited_signers(proposal, state)}
+            for proposal in proposed
         ],
     }
 

@@ -21,7 +21,7 @@ from quorumseal.governance.review import blocked_signers_of, review_change, spon
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
@@ -47,26 +47,28 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    wishes = PolicyEditOptions(
+    edit_options = PolicyEditOptions(
         since=arguments.since, chosen=frozenset(arguments.key), is_unattended=arguments.yes
     )
     with open_agent(arguments) as agent:
-        if not sign_what_waits(agent, arguments.proposal, wishes, yes=arguments.yes, as_json=arguments.json):
+        if not sign_what_waits(
+            agent, arguments.proposal, edit_options, yes=arguments.yes, as_json=arguments.json
+        ):
             _report_nothing(agent, as_json=arguments.json)
     return ExitCode.DONE
 
 
 def sign_what_waits(
-    agent: Agent, named: str | None, wishes: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent, named: str | None, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> bool:
     """Return False if nothing is proposed or pending."""
-    memory, pending = proposals.read_memory(agent), agent.link.get_pending()
-    state = memory.state
+    policy_context, pending = proposals.read_memory(agent), agent.link.get_pending()
+    state = policy_context.state
     _check_nothing_lost(agent, pending)
     proposed = open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
-        _check(proposal, memory, wishes)
+        _check(proposal, policy_context, edit_options)
     else:
         for skipped in proposed:
             if names := blocked_signers_of(skipped, state):
@@ -74,35 +76,39 @@ def sign_what_waits(
                     f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
                     " To sign it anyway, get its name from the member who proposed it."
                 )
-        sound = [each for each in proposed if _is_sound(each, memory, wishes)]
+        sound = [proposal for proposal in proposed if _is_sound(proposal, policy_context, edit_options)]
         if sound:
-            proposal = _choose(agent, sound, memory)
+            proposal = _choose(agent, sound, policy_context)
             if yes:
-                check_may_sign_unnamed(agent, proposal, memory)
+                check_may_sign_unnamed(agent, proposal, policy_context)
         else:
             enrollments = proposals.open_enrollments(pending, state)
-            proposal = draft_change(plan_of(state.root, state.policy), wishes, enrollments, memory, at=now())
+            proposal = draft_change(
+                plan_of(state.root, state.policy), edit_options, enrollments, policy_context, at=now()
+            )
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for each in proposed:
-                    _check(each, memory, wishes)
+                    _check(each, policy_context, edit_options)
                 return False
             proposals.check_may_propose(agent, proposal)
-    review = review_change(proposal, memory, at=now())
+    review = review_change(proposal, policy_context, at=now())
     name = agent.settings.name
     if name in review.signed_by and name not in awaited_signers(proposal, state):
-        proposals.report_proposal(agent, proposal, review, state, since=wishes.since, as_json=as_json)
+        proposals.report_proposal(agent, proposal, review, state, since=edit_options.since, as_json=as_json)
     else:
-        proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
+        proposals.show_and_sign(
+            agent, proposal, policy_context, since=edit_options.since, yes=yes, as_json=as_json
+        )
     return True
 
 
-def check_may_sign_unnamed(agent: Agent, proposal: Proposal, memory: PolicyContext) -> None:
+def check_may_sign_unnamed(agent: Agent, proposal: Proposal, policy_context: PolicyContext) -> None:
     """Refuse to sign another member's proposal that this signer has neither read nor named.
 
     Otherwise a thief with one root key could propose anything and wait for a colleague's ``--yes``.
     """
-    sponsors = sponsors_of(proposal, memory.state)
-    if agent.settings.name in sponsors or changes_only_log(proposal, memory, at=now()):
+    sponsors = sponsors_of(proposal, policy_context.state)
+    if agent.settings.name in sponsors or changes_only_log(proposal, policy_context, at=now()):
         return
     raise UserFacingError(
         "proposal.unnamed",
@@ -121,31 +127,35 @@ def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
         raise UserFacingError(stale.code, reason, next_step, command=stale.command)
 
 
-def _check(proposal: Proposal, memory: PolicyContext, wishes: PolicyEditOptions) -> None:
-    check_sponsored(proposal, memory, at=now())
-    check_change(proposal, memory, at=now())
-    check_chosen(proposal, wishes.chosen)
-    if wishes.since is not None:
-        check_since(proposal, memory, wishes.since)
+def _check(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> None:
+    check_sponsored(proposal, policy_context, at=now())
+    check_change(proposal, policy_context, at=now())
+    check_chosen(proposal, edit_options.chosen)
+    if edit_options.since is not None:
+        check_since(proposal, policy_context, edit_options.since)
 
 
-def _is_sound(proposal: Proposal, memory: PolicyContext, wishes: PolicyEditOptions) -> bool:
+def _is_sound(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
     """Whether a proposal may be offered to a signer who did not name it.
 
     A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
     ignore blocks, because no other policy can be adopted before it.
     """
     try:
-        _check(proposal, memory, wishes)
+        _check(proposal, policy_context, edit_options)
     except QuorumsealError:
         return False
-    policy, state = proposal.policy, memory.state
+    policy, state = proposal.policy, policy_context.state
     is_new_log = policy.log.origin != state.policy.log.origin
     return not blocked_signers_of(proposal, state) and (is_new_log or not unresolved_blocks(policy, state))
 
 
-def _choose(agent: Agent, sound: list[Proposal], memory: PolicyContext) -> Proposal:
-    waiting = [each for each in sound if agent.settings.name in awaited_signers(each, memory.state)]
+def _choose(agent: Agent, sound: list[Proposal], policy_context: PolicyContext) -> Proposal:
+    waiting = [
+        proposal
+        for proposal in sound
+        if agent.settings.name in awaited_signers(proposal, policy_context.state)
+    ]
     if len(waiting) > 1:
         reason = f"Several proposals wait for you: {all_of(map(proposals.name_of, waiting))}"
         command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
@@ -154,9 +164,9 @@ def _choose(agent: Agent, sound: list[Proposal], memory: PolicyContext) -> Propo
 
 
 def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
-    found = [each for each in proposed if proposals.name_of(each) == name]
+    found = [proposal for proposal in proposed if proposals.name_of(proposal) == name]
     if not found:
-        reason = f"No open proposal has the name {as_word(name)}"
+        reason = f"No open proposal has the name {shell_quote(name)}"
         raise UserFacingError(
             "proposal.unknown",
             reason,

@@ -37,12 +37,12 @@ def check_code_of_log(code: str, agent: Agent, *, covering: int) -> None:
 
 def check_any_code(code: str, agent: Agent) -> None:
     """For a home that has compared before, and runs ``join`` again as it did then."""
-    if not _names_any(code, (each.policy for each in all_policies(agent.history))):
+    if not _names_any(code, (policy.policy for policy in all_policies(agent.history))):
         check_code_of_log(code, agent, covering=0)
 
 
 def _names_any(code: str, policies: Iterable[Policy]) -> bool:
-    return any(each.digest == f"sha256:{_bare(code).removeprefix('sha256:')}" for each in policies)
+    return any(policy.digest == f"sha256:{_bare(code).removeprefix('sha256:')}" for policy in policies)
 
 
 def _bare(code: str) -> str:

@@ -25,17 +25,19 @@ MAX_ADD_ON_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
-def fetch_published(agent: Agent, case: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
+def fetch_published(
+    agent: Agent, ceremony_state: CeremonyState | None
+) -> tuple[PublishedRelease, VerifiedStatus]:
     """Return the status file, and the bundle of a case that stands."""
     known = agent.state
-    request = case.request.digest if case else None
+    request = ceremony_state.request.digest if ceremony_state else None
     published = _wait_for_add_ons(agent, request)
     since = agent.sync()  # the status may be newer than what was known, but must be of this very log
     try:
         status = open_status(published.status, agent.trust)
         check_status(status, known, since, agent.history)
-        if case is not None:
-            _check_bundle(agent, published.bundle, case, status)
+        if ceremony_state is not None:
+            _check_bundle(agent, published.bundle, ceremony_state, status)
     except QuorumsealError as error:
         reason = f"What the coordinator sent does not hold ({error.code}), so nothing was written"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.answer"
@@ -63,7 +65,7 @@ def _wait_for_add_ons(agent: Agent, request: str | None) -> PublishedRelease:
     ends_at = time.monotonic() + MAX_ADD_ON_SECONDS
     while True:
         published = agent.link.get_published(request)
-        if all(each.trouble for each in published.undelivered) or time.monotonic() > ends_at:
+        if all(delivery.trouble for delivery in published.undelivered) or time.monotonic() > ends_at:
             return published
         time.sleep(_PAUSE_SECONDS)
 
@@ -86,17 +88,19 @@ def _is_running(outcome: Outcome) -> bool:
     return outcome.revocation is not None and outcome.revocation.holds_at(now())
 
 
-def _check_bundle(agent: Agent, bundle: bytes, case: CeremonyState, status: VerifiedStatus) -> None:
-    request = case.request
+def _check_bundle(agent: Agent, bundle: bytes, ceremony_state: CeremonyState, status: VerifiedStatus) -> None:
+    request = ceremony_state.request
     files = tuple(
-        ArtifactFile(path=each.name, sha256=each.digest.sha256) for each in request.artifacts if not each.uri
+        ArtifactFile(path=subject.name, sha256=subject.digest.sha256)
+        for subject in request.artifacts
+        if not subject.uri
     )
-    question = VerificationInput(
+    inputs = VerificationInput(
         files=files,
         needs_files=False,
         product=request.product,
         version=request.version,
         allow_break_glass=True,
     )
-    release = verify(bundle, replace(agent.trust, status_url=None), question, status=status, at=now())
-    require(release.commit.entry == case.chain[-1].entry, "log.fork")
+    release = verify(bundle, replace(agent.trust, status_url=None), inputs, status=status, at=now())
+    require(release.commit.entry == ceremony_state.chain[-1].entry, "log.fork")

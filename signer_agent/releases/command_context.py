@@ -16,7 +16,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, EndReason, cases_of
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.releases.release_argument import ReleaseId, add_request_option, named_by, only_one
 
@@ -50,7 +50,7 @@ class CommandContext:
         self._typed: tuple[str, ...] = arguments.typed
         self._out: str | None = arguments.out
         transfers = "".join(
-            f" {option} {as_word(path)}"
+            f" {option} {shell_quote(path)}"
             for option, path in (("--from", arguments.source), ("--out", self._out))
             if path
         )
@@ -67,7 +67,7 @@ class CommandContext:
     def again(self, options: str) -> str:
         """Return the command that was typed, with more options."""
         end = self._typed.index("--") if "--" in self._typed else len(self._typed)
-        words = [*map(as_word, self._typed)]
+        words = [*map(shell_quote, self._typed)]
         return " ".join(["quorumseal", *words[:end], options, *words[end:]])
 
     def cases(self, release: ReleaseId) -> list[CeremonyState]:
@@ -82,20 +82,22 @@ class CommandContext:
         cases = self.cases(release)
         if prefix is not None:
             return named_by(cases, prefix)
-        still_open = [each for each in cases if each.ending is None]
+        still_open = [state for state in cases if state.ending is None]
         if not still_open:
-            return max(cases, key=lambda each: each.chain[-1].position)
-        own = [each for each in still_open if prefer_own and self.name in each.request.requesters]
+            return max(cases, key=lambda ceremony_state: ceremony_state.chain[-1].position)
+        own = [state for state in still_open if prefer_own and self.name in state.request.requesters]
         return only_one(own or still_open)
 
-    def check_open(self, case: CeremonyState) -> None:
-        if case.ending is not None:
-            release = ReleaseId.of(case.request)
+    def check_open(self, ceremony_state: CeremonyState) -> None:
+        if ceremony_state.ending is not None:
+            release = ReleaseId.of(ceremony_state.request)
             record = self.record(release)
-            _, ended = request_line(record, record.request(case.request.digest), self.viewer)
+            _, ended = request_line(record, record.request(ceremony_state.request.digest), self.viewer)
             show = self.command(f"show {release.word}")
             reason = f"{ended}, so nothing was signed"
-            raise UserFacingError(_ENDED_CODES[case.ending], reason, "See how it stands:", command=show)
+            raise UserFacingError(
+                _ENDED_CODES[ceremony_state.ending], reason, "See how it stands:", command=show
+            )
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
         return self.agent.record(self.cases(release))
@@ -123,14 +125,14 @@ class CommandContext:
         if stale := stale_signatures_text(record, state.policy):
             self.screen.say(Severity.WARNING, stale)
         draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
-        if state.blocked - {each.id for each in state.policy.revoked_keys}:
+        if state.blocked - {key.id for key in state.policy.revoked_keys}:
             label = "Consumers still trust blocked keys. After their owner has joined, or now:"
             self.screen.command(label, self.command("policy sign --since TIME"))
 
     def tell_of_transfer(self) -> bool:
         """If what was signed lies in a transfer file, say how it goes on."""
         if self._out is not None:
-            self.screen.command("It counts once it is sent:", f"quorumseal submit {as_word(self._out)}")
+            self.screen.command("It counts once it is sent:", f"quorumseal submit {shell_quote(self._out)}")
         return self._out is not None
 
 

@@ -21,7 +21,7 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.offline_transfer import write_copy
 from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
@@ -72,7 +72,7 @@ def run(arguments: Namespace) -> int:
 
 def _fetch_log(context: CommandContext, path: str) -> None:
     write_copy(context.agent, path)
-    state, name = context.agent.replica.state, as_word(os.path.basename(path))
+    state, name = context.agent.replica.state, shell_quote(os.path.basename(path))
     if context.as_json:
         print_json(
             {"done": True, "log": path, "entries": state.size if state else 0, "current": context.is_current}
@@ -80,13 +80,15 @@ def _fetch_log(context: CommandContext, path: str) -> None:
         return
     if state is None:
         context.screen.say(
-            Severity.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet."
+            Severity.WAITING, f"{shell_quote(path)} has what is proposed so far: there is no log yet."
         )
         context.screen.command(
             "On an air-gapped machine:", f"quorumseal join --from {name} --out signed.transfer"
         )
         return
-    context.screen.say(Severity.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
+    context.screen.say(
+        Severity.PROVED, f"{shell_quote(path)} has the log up to {time_text(state.witness_state.at)}."
+    )
     context.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
 
 
@@ -96,19 +98,21 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
     if context.as_json:
         print_json({"done": True, "status": path})
         return
-    context.screen.say(Severity.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
+    context.screen.say(Severity.PROVED, f"{shell_quote(path)} is the status as of {time_text(status.as_of)}.")
     context.screen.add("Put it where consumers get your releases.")
 
 
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
-    case = _find_standing(context, release)
-    published, _ = fetch_published(context.agent, case)
+    ceremony_state = _find_standing(context, release)
+    published, _ = fetch_published(context.agent, ceremony_state)
     # The status first, and the name is ours: a bundle never lies there with an older status.
-    status, bundle = _write(directory, {STATUS_NAME: published.status, bundle_name(case): published.bundle})
-    beside = write_beside(directory, case.release, published.beside)
+    status, bundle = _write(
+        directory, {STATUS_NAME: published.status, bundle_name(ceremony_state): published.bundle}
+    )
+    beside = write_beside(directory, ceremony_state.release, published.beside)
     record, (has_files, command) = (
         context.record(release),
-        _verify_command(context, case, directory, bundle, status),
+        _verify_command(context, ceremony_state, directory, bundle, status),
     )
     if context.as_json:
         print_json(
@@ -123,14 +127,22 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
             }
         )
         return
-    context.screen.say(Severity.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
+    context.screen.say(
+        Severity.PROVED, f"Fetched and verified {shell_quote(bundle)} and {shell_quote(status)}."
+    )
     if (verdict := verdict_line(record, context.viewer))[0] is not Severity.PROVED:
         context.screen.say(*verdict)
     if beside:
-        context.screen.say(Severity.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
+        context.screen.say(
+            Severity.FACT, f"For other tools to check: {names_text([*map(shell_quote, beside)])}."
+        )
     context.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
-    for each in published.undelivered:
-        why = visible(each.trouble) if each.trouble else f"{each.add_on} for {release}: it takes longer"
+    for delivery in published.undelivered:
+        why = (
+            visible(delivery.trouble)
+            if delivery.trouble
+            else f"{delivery.add_on} for {release}: it takes longer"
+        )
         context.screen.say(Severity.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
     context.screen.line()
     context.screen.command(
@@ -142,9 +154,9 @@ def _find_standing(context: CommandContext, release: ReleaseId) -> CeremonyState
     """Return a release that verifies, or else a break-glass."""
     agent, record = context.agent, context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
-        for case in reversed(released_as(agent.history, release)):
-            if standing_of(case, agent.state, agent.history, at=now()).condition is wanted:
-                return case
+        for ceremony_state in reversed(released_as(agent.history, release)):
+            if standing_of(ceremony_state, agent.state, agent.history, at=now()).condition is wanted:
+                return ceremony_state
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
     label, words = "See how it stands:", f"show {release.word}"
     if code == "release.waiting":
@@ -159,7 +171,7 @@ def _make_directory(directory: str) -> None:
     try:
         os.makedirs(directory or os.curdir, exist_ok=True)
     except OSError as error:
-        reason = f"{as_word(directory)} cannot be made: {error.strerror}"
+        reason = f"{shell_quote(directory)} cannot be made: {error.strerror}"
         raise UserFacingError("usage.file", reason, "Name another directory with --to.") from None
 
 
@@ -172,23 +184,26 @@ def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:
 
 
 def _verify_command(
-    context: CommandContext, case: CeremonyState, directory: str, bundle: str, status: str
+    context: CommandContext, ceremony_state: CeremonyState, directory: str, bundle: str, status: str
 ) -> tuple[bool, str]:
     """Return whether this machine has files of the release, and the command that verifies them."""
-    agent, names = context.agent, [each.name for each in case.request.artifacts if each.uri is None]
+    agent, names = (
+        context.agent,
+        [subject.name for subject in ceremony_state.request.artifacts if subject.uri is None],
+    )
     places = [directory, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
     candidates = ([os.path.join(place, name) for name in names] for place in places)
-    found = next(filter(None, ([*filter(os.path.isfile, each)] for each in candidates)), [])
+    found = next(filter(None, ([*filter(os.path.isfile, candidate)] for candidate in candidates)), [])
     paths = (found or [os.path.join(directory, name) for name in names])[:_MAX_NAMED_FILES]
-    words = [os.path.join(os.curdir, each) if each.startswith("-") else each for each in paths]
+    words = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
     if not names:
-        words = ["--image", images_in(case.request.artifacts)[0].pinned]
-    words += ["--trust", str(agent.home.trust_file), "--version", case.request.version]
+        words = ["--image", images_in(ceremony_state.request.artifacts)[0].pinned]
+    words += ["--trust", str(agent.home.trust_file), "--version", ceremony_state.request.version]
     is_beside = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
     if not is_beside or agent.trust.status_url:
         words += ["--bundle", bundle, "--status", status]
-    if case.request.action is Action.BREAK_GLASS:
+    if ceremony_state.request.action is Action.BREAK_GLASS:
         words.append("--allow-break-glass")
     if is_demo(agent.state.policy):
         words.append("--allow-demo")
-    return bool(found or not names), " ".join(["quorumseal verify", *map(as_word, words)])
+    return bool(found or not names), " ".join(["quorumseal verify", *map(shell_quote, words)])

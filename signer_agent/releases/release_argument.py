@@ -73,7 +73,11 @@ def request_option(request: Request) -> str:
 
 def named_by(cases: Sequence[CeremonyState], prefix: str) -> CeremonyState:
     """Those that ended count, too: or a request with a forged beginning could take the place of one."""
-    named = [each for each in cases if each.request.digest.partition(":")[2].startswith(prefix)]
+    named = [
+        ceremony_state
+        for ceremony_state in cases
+        if ceremony_state.request.digest.partition(":")[2].startswith(prefix)
+    ]
     if len(named) != 1:
         reason = f"{count_text(len(named), 'request')} of this release match --request {prefix}"
         raise UserFacingError("usage.request", reason, "show --explain has the whole digest of each.")
@@ -86,8 +90,8 @@ def only_one(cases: Sequence[CeremonyState]) -> CeremonyState:
     reason = f"There are {len(cases)} requests about {ReleaseId.of(cases[0].request)}"
     error = UserFacingError("usage.request", reason, "Say which one you mean, by its --request.")
     error.warnings = tuple(
-        f"{request_option(each.request)}: {each.request.action}, asked by {each.request.signer}"
-        for each in cases[-_MAX_SHOWN_REQUESTS:]
+        f"{request_option(ceremony_state.request)}: {ceremony_state.request.action}, asked by {ceremony_state.request.signer}"
+        for ceremony_state in cases[-_MAX_SHOWN_REQUESTS:]
     )
     raise error
 

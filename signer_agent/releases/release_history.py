@@ -25,16 +25,16 @@ MAX_LAST_RELEASES: Final = 10
 def last_releases(history: LogHistory, product: str) -> list[Request]:
     """Return the newest first."""
     commits = history.find(index_keys.released(product), newest=MAX_LAST_RELEASES)
-    return [read_payload(_request_payload(history, each), Request) for each in reversed(commits)]
+    return [read_payload(_request_payload(history, stored), Request) for stored in reversed(commits)]
 
 
 def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
     """Return the last release of another version that vouches for what it had: approved in full, and good."""
     for last in last_releases(agent.history, request.product):
         if last.version != request.version and last.action is Action.RELEASE:
-            case = load_case(agent.history, last.digest)
-            if _condition_of(agent, case) in (Validity.GOOD, Validity.AWAITS_WITNESS):
-                return case
+            ceremony_state = load_case(agent.history, last.digest)
+            if _condition_of(agent, ceremony_state) in (Validity.GOOD, Validity.AWAITS_WITNESS):
+                return ceremony_state
     return None
 
 
@@ -45,10 +45,10 @@ def released_as(history: LogHistory, release: ReleaseId) -> list[CeremonyState]:
 
 def find_sharing(agent: Agent, request: Request) -> dict[str, frozenset[bytes]]:
     """Return the other versions that may still be used, with those of their hashes that a request has too."""
-    hashes, sharing = {each.digest.sha256 for each in request.artifacts}, {}
+    hashes, sharing = {subject.digest.sha256 for subject in request.artifacts}, {}
     for commit in _counting(list(agent.history.find(index_keys.released(request.product))) if hashes else []):
         other = read_payload(_request_payload(agent.history, commit), Request)
-        shared = frozenset(each.digest.sha256 for each in other.artifacts) & hashes
+        shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
         if shared and other.version != request.version:
             condition = _condition_of(agent, load_case(agent.history, other.digest))
             if condition not in (Validity.REVOKED, Validity.LAPSED):
@@ -70,14 +70,14 @@ def find_all_void(agent: Agent) -> list[CeremonyState]:
     # A head that no commit has is the first, or an inherited one.
     good = [history.find(index_keys.head(key.good_until), newest=1) for key in revoked]
     since = min(found[0].position if found else -1 for found in good)
-    commits = [each for each in history.find(index_keys.COMMITS) if each.position > since]
-    requests = (read_payload(_request_payload(history, each), Request) for each in _counting(commits))
+    commits = [stored for stored in history.find(index_keys.COMMITS) if stored.position > since]
+    requests = (read_payload(_request_payload(history, stored), Request) for stored in _counting(commits))
     void = {release: find_void(agent, release) for release in map(ReleaseId.of, requests)}
-    return [case for case in void.values() if case is not None]
+    return [ceremony_state for ceremony_state in void.values() if ceremony_state is not None]
 
 
-def _condition_of(agent: Agent, case: CeremonyState) -> Validity:
-    return standing_of(case, agent.state, agent.history, at=now()).condition
+def _condition_of(agent: Agent, ceremony_state: CeremonyState) -> Validity:
+    return standing_of(ceremony_state, agent.state, agent.history, at=now()).condition
 
 
 def _request_payload(history: LogHistory, commit: StoredEntry) -> bytes:

@@ -67,7 +67,7 @@ def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRec
         else:
             record = context.record(release)
             is_open = record.verdict.state is ReleaseState.APPROVED or any(
-                each.is_open for each in record.requests
+                request.is_open for request in record.requests
             )
             if not is_open or time.monotonic() >= end:
                 return record

@@ -22,16 +22,16 @@ _USUAL_CALL_SECONDS: Final = 0.5
 def find_attachments(file: ReplicaDatabase, digests: Collection[str]) -> dict[str, Attachment]:
     query = "SELECT data FROM attachments WHERE digest = ?"
     kept = (Attachment(data=data) for digest in digests for (data,) in file.run(query, digest))
-    return {digest: each for each in kept if (digest := each.digest) in digests}
+    return {digest: attachment for attachment in kept if (digest := attachment.digest) in digests}
 
 
 def keep_attachments(file: ReplicaDatabase, attachments: Iterable[Attachment]) -> None:
-    for each in attachments:
-        file.run("INSERT OR REPLACE INTO attachments VALUES (?, ?)", each.digest, each.data)
+    for attachment in attachments:
+        file.run("INSERT OR REPLACE INTO attachments VALUES (?, ?)", attachment.digest, attachment.data)
 
 
 def fetch_attachments(
-    file: ReplicaDatabase, link: Transport, digests: Collection[str]
+    file: ReplicaDatabase, transport: Transport, digests: Collection[str]
 ) -> dict[str, Attachment]:
     """Return and keep those that can be had.  Screens say what is missing, so nothing is refused here."""
     wanted, found, size = sorted(digests), dict[str, Attachment](), 0
@@ -39,9 +39,9 @@ def fetch_attachments(
     with suppress(QuorumsealError):
         while wanted and size < MAX_FETCHED_BYTES and time.monotonic() < ends_at:
             asked, wanted = wanted[:_DIGESTS_AT_ONCE], wanted[_DIGESTS_AT_ONCE:]
-            sent = link.get_attachments(asked).values()
-            found |= {digest: each for each in sent if (digest := each.digest) in asked}
-            size += sum(len(each.data) for each in sent)
+            sent = transport.get_attachments(asked).values()
+            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in asked}
+            size += sum(len(attachment.data) for attachment in sent)
     if found:
         with suppress(QuorumsealError), file.writing():
             keep_attachments(file, found.values())
@@ -59,14 +59,17 @@ class AttachmentTimeBudget:
         self._seconds_left = MAX_FETCH_SECONDS
 
     def fetch(
-        self, file: ReplicaDatabase, link: Transport, digests: Collection[str]
+        self, file: ReplicaDatabase, transport: Transport, digests: Collection[str]
     ) -> dict[str, Attachment]:
         """Like ``fetch_attachments``, until the coordinator has been too slow for too long."""
         if self._seconds_left <= 0:
             return {}
         began = time.monotonic()
-        found = fetch_attachments(file, link, digests)
-        usual = _USUAL_CALL_SECONDS + sum(len(each.data) for each in found.values()) / MIN_BYTES_PER_SECOND
+        found = fetch_attachments(file, transport, digests)
+        usual = (
+            _USUAL_CALL_SECONDS
+            + sum(len(attachment.data) for attachment in found.values()) / MIN_BYTES_PER_SECOND
+        )
         self._seconds_left -= max(0, time.monotonic() - began - usual)
         return found
 

@@ -11,7 +11,7 @@ from typing import IO, Final
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.terminal.screen import megabyte_meter
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
 from quorumseal.wire.transport import LogPage, Transport
 from signer_agent.home.home import AgentHome
@@ -44,14 +44,14 @@ class LogSegment(Frozen):
 class DownloadBuffer:
     """Stretches of consecutive logs."""
 
-    def __init__(self, file: IO[bytes], home: AgentHome, allowance: CoordinatorTimeBudget) -> None:
+    def __init__(self, file: IO[bytes], home: AgentHome, time_budget: CoordinatorTimeBudget) -> None:
         self.stretches: list[LogSegment] = []
         self.count = 0
         """Of all their entries."""
-        self._file, self._home, self._allowance = file, home, allowance
+        self._file, self._home, self._allowance = file, home, time_budget
 
-    def fill(self, link: Transport, origin: str | None, start: int, wait_seconds: float) -> None:
-        page = link.read_log(origin, start, wait_seconds=wait_seconds)
+    def fill(self, transport: Transport, origin: str | None, start: int, wait_seconds: float) -> None:
+        page = transport.read_log(origin, start, wait_seconds=wait_seconds)
         began, first, offset = time.monotonic(), page, 0
         show = megabyte_meter("Fetching the log")
         try:
@@ -66,7 +66,7 @@ class DownloadBuffer:
                     return
                 self._check_limits(time.monotonic() - began)
                 show(self._file.tell(), MAX_SPOOLED_BYTES)
-                before, page = page, link.read_log(page.origin, end)
+                before, page = page, transport.read_log(page.origin, end)
                 if before.checkpoint:
                     first, offset = page, self._file.tell()
                 elif (page.origin, page.start) != (before.origin, end):
@@ -77,9 +77,9 @@ class DownloadBuffer:
         finally:
             show(MAX_SPOOLED_BYTES, MAX_SPOOLED_BYTES)
 
-    def entries(self, stretch: LogSegment) -> Iterator[bytes]:
-        self._file.seek(stretch.offset)
-        for _ in range(stretch.start, stretch.end):
+    def entries(self, segment: LogSegment) -> Iterator[bytes]:
+        self._file.seek(segment.offset)
+        for _ in range(segment.start, segment.end):
             self._check_allowance()  # entries may be quick to send, and slow to check
             yield self._file.read(int.from_bytes(self._file.read(_LENGTH_BYTES)))
 
@@ -92,7 +92,9 @@ class DownloadBuffer:
             raise self._no_room() from None
 
     def _end_stretch(self, first: LogPage, end: int, checkpoint: bytes, offset: int) -> None:
-        if len(self.stretches) >= MAX_LOGS or any(each.origin == first.origin for each in self.stretches):
+        if len(self.stretches) >= MAX_LOGS or any(
+            segment.origin == first.origin for segment in self.stretches
+        ):
             raise unproved("sent logs without end")
         self.stretches.append(
             LogSegment(
@@ -122,12 +124,12 @@ class DownloadBuffer:
             raise self._no_room()
 
     def _no_room(self) -> UserFacingError:
-        reason = f"The log does not fit on the disk of {as_word(str(self._home.directory))}"
+        reason = f"The log does not fit on the disk of {shell_quote(str(self._home.directory))}"
         return UserFacingError("home.cannot_write", reason, "Make room there, and run the command again.")
 
 
 @contextmanager
-def open_spool(home: AgentHome, allowance: CoordinatorTimeBudget) -> Iterator[DownloadBuffer]:
+def open_spool(home: AgentHome, time_budget: CoordinatorTimeBudget) -> Iterator[DownloadBuffer]:
     """Return a spool that leaves no file behind, even after a kill."""
     with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(home.directory)) as file:
-        yield DownloadBuffer(file, home, allowance)
+        yield DownloadBuffer(file, home, time_budget)

@@ -4,7 +4,7 @@
 from typing import Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 
 _PASSING: Final = ("coordinator.", "log.", "limit.", "caller.")
@@ -44,7 +44,7 @@ def behind(home: AgentHome) -> UserFacingError:
     return UserFacingError("log.behind", reason, next_step, command=home.command(_WRITE_COPY))
 
 
-def forked(home: AgentHome) -> UserFacingError:
+def split_view_error(home: AgentHome) -> UserFacingError:
     reason = "The coordinator has signed two histories, so this agent signs nothing until there is a new log"
     next_step = "Warn your colleagues, and give your auditor and the operator the proof:"
     return UserFacingError("log.fork", reason, next_step, command=home.command(_WRITE_COPY))
@@ -94,6 +94,6 @@ def damaged(home: AgentHome) -> UserFacingError:
 
 
 def _start_anew(home: AgentHome, code: str, fault: str) -> UserFacingError:
-    file = as_word(str(home.replica_file))
+    file = shell_quote(str(home.replica_file))
     next_step = "Move it away: the next command reads the log anew. Sign again what had not arrived."
     return UserFacingError(code, f"{file} {fault}", next_step, command=f"mv {file} {file}.old")

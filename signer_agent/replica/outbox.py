@@ -21,13 +21,13 @@ from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Req
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.rules.admission import admit
+from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.state import LogState
-from quorumseal.rules.state_machine import has_arrived
+from quorumseal.rules.state_machine import is_logged
 from quorumseal.rules.statements import read_statement
 from quorumseal.wire.transport import Transport
 from signer_agent.replica.attachments import find_attachments, keep_attachments
@@ -71,7 +71,7 @@ class Outbox:
             except QuorumsealError:
                 raise damaged(self._file.home) from None
             kept = OutboxItem(envelope=envelope, statement=statement, is_dormant=bool(is_dormant))
-            if has_arrived(envelope, self._replica):
+            if is_logged(envelope, self._replica):
                 self._forget(kept)
             else:
                 found.append(kept)
@@ -89,25 +89,29 @@ class Outbox:
     def withdraw_rejections(self, request: Request) -> None:
         """Forget lost rejections of other requests whose files the signer has now knowingly approved."""
         for kept in self.lost_rejections(request):
-            case = _find_rejected(kept.statement, self._replica)
-            if case and case.request.digest != request.digest and _has_all_files(request, case.request):
+            ceremony_state = _find_rejected(kept.statement, self._replica)
+            if (
+                ceremony_state
+                and ceremony_state.request.digest != request.digest
+                and _has_all_files(request, ceremony_state.request)
+            ):
                 self._forget(kept)
 
-    def send(self, kept: OutboxItem, link: Transport) -> None:
+    def send(self, kept: OutboxItem, transport: Transport) -> None:
         attachments = find_attachments(self._file, attachments_of(kept.statement))
         try:
-            link.submit(kept.envelope, list(attachments.values()))
+            transport.submit(kept.envelope, list(attachments.values()))
         except QuorumsealError as error:
             if not is_passing(error) and not isinstance(kept.statement, Rejection):
                 self._forget(kept)
             raise
 
-    def send_again(self, state: LogState, link: Transport, *, at: datetime) -> bool:
+    def send_again(self, state: LogState, transport: Transport, *, at: datetime) -> bool:
         """Send what can still matter, and drop the rest; return whether the log may have grown."""
         has_sent, on_their_way = False, set[str]()
         # One statement that the coordinator cannot take holds back all later ones, so each no goes first.
         unarrived = self.unarrived(with_dormant=True)
-        for kept in sorted(unarrived, key=lambda each: not _rejects_open(each.statement, state)):
+        for kept in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
             statement = kept.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in on_their_way
             if not follows_its_request and not self._can_matter(kept, state, at):
@@ -115,7 +119,7 @@ class Outbox:
                 continue
             on_their_way.add(statement.digest)
             try:
-                self.send(kept, link)
+                self.send(kept, transport)
                 has_sent = True
             except QuorumsealError as error:
                 if is_passing(error):
@@ -127,7 +131,7 @@ class Outbox:
         for kept in self.unarrived():
             if not isinstance(kept.statement, Rejection):
                 self._warn(f"Your {self.describe(kept)} is not in the log yet. It will be sent again.")
-            elif kept.statement.request in state.open:
+            elif kept.statement.request in state.open_ceremonies:
                 self._warn(f"Your {self.describe(kept)} is NOT in the log. Tell your colleagues yourself.")
 
     def describe(self, kept: OutboxItem) -> str:
@@ -137,11 +141,13 @@ class Outbox:
         statement, signed = kept.statement, state.policy.signers_of(kept.envelope)
         # A no ends by no clock, and by no rule that the coordinator can bring about.
         if isinstance(statement, Rejection):
-            return statement.request in state.open
+            return statement.request in state.open_ceremonies
         if not signed or at - statement.signed_at > MAX_OPEN_TIME:
             return False
         try:
-            admit(statement, signed[0].key, state, self._replica, at=max(at, state.ledger.at))
+            check_admissible(
+                statement, signed[0].key, state, self._replica, at=max(at, state.witness_state.at)
+            )
         except QuorumsealError:
             return False
         return True
@@ -159,25 +165,34 @@ class Outbox:
         lost = f"Your {self.describe(kept)} never reached the log"
         of_version = cases_of(self._replica, request.product, request.version)
         cases = [
-            case
-            for case in of_version
-            if _applies_to(case.request, request, signer)
-            and (case.ending is None or case.chain[-1].position >= rejected.chain[0].position)
+            ceremony_state
+            for ceremony_state in of_version
+            if _applies_to(ceremony_state.request, request, signer)
+            and (
+                ceremony_state.ending is None
+                or ceremony_state.chain[-1].position >= rejected.chain[0].position
+            )
         ]
-        unaware = [case for case in cases if not _has_reconsidered(kept.statement, case)]
+        unaware = [
+            ceremony_state
+            for ceremony_state in cases
+            if not _has_reconsidered(kept.statement, ceremony_state)
+        ]
         # A cancellation warns nobody, so it cannot take the place of an objection.
-        is_logged = signer in cases[-1].objectors or (
+        has_objection = signer in cases[-1].objectors or (
             signer in request.requesters and _has_reconsidered(kept.statement, cases[-1])
         )
-        commits = [case.chain[-1].entry.at for case in unaware if case.is_committed]
+        commits = [
+            ceremony_state.chain[-1].entry.at for ceremony_state in unaware if ceremony_state.is_committed
+        ]
         is_dormant = False
         if commits:
             self._warn(f"{lost}, and it was APPROVED. Tell your colleagues.")
             if at - max(commits) >= _MAX_ALARM_TIME:
                 self._forget(kept)
-        elif is_logged and _has_all_files(cases[-1].request, request):
+        elif has_objection and _has_all_files(cases[-1].request, request):
             self._forget(kept)  # The log now warns every later approver.
-        elif any(case.ending is None for case in unaware):
+        elif any(ceremony_state.ending is None for ceremony_state in unaware):
             self._warn(f"{lost}, and the same files were requested again. Reject the open request too.")
         elif cases[-1] is of_version[-1] and cases[-1].is_interrupted and at < cases[-1].request.expires:
             self._warn(f"{lost}. If the request is resumed, reject it again.")
@@ -199,12 +214,16 @@ def describe_statement(statement: Statement, history: LogHistory) -> str:
     kind = type(statement).__name__.lower()
     if isinstance(statement, Request):
         return f"{kind} for {statement.product} {statement.version}"
-    case = _find_case(statement, history) if isinstance(statement, Decision) else None
-    return f"{kind} of {case.request.product} {case.request.version}" if case else kind
+    ceremony_state = _find_case(statement, history) if isinstance(statement, Decision) else None
+    return (
+        f"{kind} of {ceremony_state.request.product} {ceremony_state.request.version}"
+        if ceremony_state
+        else kind
+    )
 
 
 def _rejects_open(statement: Statement, state: LogState) -> bool:
-    return isinstance(statement, Rejection) and statement.request in state.open
+    return isinstance(statement, Rejection) and statement.request in state.open_ceremonies
 
 
 def _applies_to(request: Request, rejected: Request, signer: str) -> bool:
@@ -231,11 +250,11 @@ def _has_all_files(request: Request, rejected: Request) -> bool:
     return all(artifact.digest.sha256 in hashes for artifact in rejected.artifacts)
 
 
-def _has_reconsidered(rejection: Statement, case: CeremonyState) -> bool:
+def _has_reconsidered(rejection: Statement, ceremony_state: CeremonyState) -> bool:
     """Return whether the signer of a lost rejection has rejected a request, or has approved it since."""
     return any(
         isinstance(decision, Rejection) or decision.signed_at > rejection.signed_at
-        for decision in (signed.decision for signed in case.ceremony.decisions)
+        for decision in (signed.decision for signed in ceremony_state.ceremony.decisions)
         if decision.signer == rejection.signer
     )
 

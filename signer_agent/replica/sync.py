@@ -21,10 +21,10 @@ from quorumseal.proofs.log.signed_note import (
 )
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.log_store import StoredLog
-from quorumseal.rules.state import LogState, advance, begin
+from quorumseal.rules.state import LogState, append_entry, start_log
 from quorumseal.terminal.screen import count_meter
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
-from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_fork_proof
+from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.wire.transport import Transport
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_spool
@@ -55,69 +55,69 @@ class _ForkError(Exception):
 
 def read_log(
     replica: Replica,
-    link: Transport,
-    affiliation: PinnedOrganization,
+    transport: Transport,
+    pinned: PinnedOrganization,
     wait_seconds: float,
-    allowance: CoordinatorTimeBudget,
+    time_budget: CoordinatorTimeBudget,
 ) -> None:
     """Keep what is new; refuse a coordinator that has lost or forked what the replica has."""
     home, had = replica.file.home, replica.state
-    origin, start = (had.policy.log.origin, had.ledger.tree.size) if had else (None, 0)
+    origin, start = (had.policy.log.origin, had.witness_state.tree.size) if had else (None, 0)
     known = {log.origin for log in replica.logs()}
-    with allowance.running(), open_spool(home, allowance) as spool:
+    with time_budget.running(), open_spool(home, time_budget) as buffer:
         # Nothing in a forked log matters any more, and its end leads to the next one.
-        spool.fill(link, origin, _BEYOND_ANY_END if replica.is_forked else start, wait_seconds)
+        buffer.fill(transport, origin, _BEYOND_ANY_END if replica.has_split_view else start, wait_seconds)
         try:
-            _take(replica, spool, affiliation)
+            _take(replica, buffer, pinned)
         except _ForkError as fork:
             with replica.file.writing():
-                replica.keep_fork(fork.origin, fork.proof)
-            _take(replica, spool, affiliation)
-    if replica.is_forked:
-        raise errors.forked(home)
+                replica.save_split_view_proof(fork.origin, fork.proof)
+            _take(replica, buffer, pinned)
+    if replica.has_split_view:
+        raise errors.split_view_error(home)
     is_as_far = any(
-        each.end >= start
-        if each.origin == origin
-        else each.origin not in known and each.start == 0 < each.end
-        for each in spool.stretches
+        segment.end >= start
+        if segment.origin == origin
+        else segment.origin not in known and segment.start == 0 < segment.end
+        for segment in buffer.stretches
     )
     if had is not None and not is_as_far:
         raise errors.behind(home)
 
 
-def _take(replica: Replica, spool: DownloadBuffer, affiliation: PinnedOrganization) -> None:
-    with replica.growing() if spool.count else replica.file.reading():
-        for stretch in spool.stretches:
-            _keep(replica, stretch, *_find_new(replica, stretch, spool.entries(stretch)))
-        if replica.state is not None and not affiliation.fits(replica.state):
-            raise errors.foreign_log(affiliation.organisation)
+def _take(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
+    with replica.write_transaction() if buffer.count else replica.file.reading():
+        for segment in buffer.stretches:
+            _keep(replica, segment, *_find_new(replica, segment, buffer.entries(segment)))
+        if replica.state is not None and not pinned.fits(replica.state):
+            raise errors.foreign_log(pinned.organisation)
 
 
-def _find_new(replica: Replica, stretch: LogSegment, entries: Iterator[bytes]) -> tuple[int, Iterable[bytes]]:
+def _find_new(replica: Replica, segment: LogSegment, entries: Iterator[bytes]) -> tuple[int, Iterable[bytes]]:
     """Return the index of the first entry that the replica lacks, and the entries from there on.
 
     It may have more than when it asked: ``agent run`` and a command read the same entries at the same time.
     """
-    logs, nothing = replica.logs(), (stretch.end, ())
-    if replica.state is None or all(log.origin != stretch.origin for log in logs):
-        return (0, entries) if stretch.start == 0 else nothing
+    logs, nothing = replica.logs(), (segment.end, ())
+    if replica.state is None or all(log.origin != segment.origin for log in logs):
+        return (0, entries) if segment.start == 0 else nothing
     log = logs[-1]
-    if log.origin != stretch.origin or replica.is_forked:
+    if log.origin != segment.origin or replica.has_split_view:
         return nothing
     try:
-        if stretch.end <= log.size:
-            proof = find_contradiction(replica, log, stretch.end, stretch.checkpoint)
+        if segment.end <= log.size:
+            proof = find_split_view_proof(replica, log, segment.end, segment.checkpoint)
         else:
-            proof = _compare_longer(replica, log, stretch, entries)
+            proof = _compare_longer(replica, log, segment, entries)
         if proof is None:
-            return min(log.size, stretch.end), entries if stretch.end > log.size else ()
-        check_fork_proof(proof, log.origin, [log_key_of(replica.state)])
+            return min(log.size, segment.end), entries if segment.end > log.size else ()
+        check_split_view_proof(proof, log.origin, [log_key_of(replica.state)])
     except (ProofError, ValueError):
         raise errors.unproved("sent a log that does not fit yours, without its signature") from None
     raise _ForkError(log.origin, proof)
 
 
-def find_contradiction(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
+def find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
     """Return what would prove a fork if the log's key signed this checkpoint of an earlier size."""
     past = replica.tree_at(log, size)
     if split_note(note)[0] == Checkpoint(log.origin, size, past.root()).text:
@@ -127,19 +127,19 @@ def find_contradiction(replica: Replica, log: StoredLog, size: int, note: bytes)
 
 
 def _compare_longer(
-    replica: Replica, log: StoredLog, stretch: LogSegment, entries: Iterator[bytes]
+    replica: Replica, log: StoredLog, segment: LogSegment, entries: Iterator[bytes]
 ) -> SplitViewProof | None:
     """Use up the entries that the replica has too; return what would prove a fork if the trees differ."""
-    if stretch.start > log.size:
+    if segment.start > log.size:
         raise ValueError("entries are missing in between")
-    theirs = Frontier(stretch.start, stretch.frontier or replica.tree_at(log, stretch.start).nodes)
-    for data in islice(entries, log.size - stretch.start):
+    theirs = Frontier(segment.start, segment.frontier or replica.tree_at(log, segment.start).nodes)
+    for data in islice(entries, log.size - segment.start):
         theirs, _ = theirs.extend([leaf_hash(data)])
     if theirs == replica.tree_at(log, log.size):
         return None
     leaves = _leaves_of(entries)
     return SplitViewProof(
-        smaller=log.checkpoint, larger=stretch.checkpoint, frontier=theirs.nodes, leaves=leaves
+        smaller=log.checkpoint, larger=segment.checkpoint, frontier=theirs.nodes, leaves=leaves
     )
 
 
@@ -147,18 +147,18 @@ def _leaves_of(entries: Iterable[bytes]) -> tuple[bytes, ...]:
     return tuple(islice(map(leaf_hash, entries), MAX_FORK_LEAVES))
 
 
-def _keep(replica: Replica, stretch: LogSegment, start: int, entries: Iterable[bytes]) -> None:
+def _keep(replica: Replica, segment: LogSegment, start: int, entries: Iterable[bytes]) -> None:
     state, at, show = replica.state, datetime.now(UTC), count_meter("Checking the log")
     try:
         for index, data in enumerate(entries, start):
-            show(index, stretch.end)
+            show(index, segment.end)
             state = _fold(replica, state, data, at)
-            if state.policy.log.origin != stretch.origin:
+            if state.policy.log.origin != segment.origin:
                 raise errors.unproved(_NOT_COVERED)
     finally:
-        show(stretch.end, stretch.end)
+        show(segment.end, segment.end)
     if state is not None and state is not replica.state:
-        replica.keep_state(state, _open_own_checkpoint(stretch.checkpoint, state))
+        replica.keep_state(state, _open_own_checkpoint(segment.checkpoint, state))
 
 
 def _fold(replica: Replica, state: LogState | None, data: bytes, at: datetime) -> LogState:
@@ -167,8 +167,8 @@ def _fold(replica: Replica, state: LogState | None, data: bytes, at: datetime) -
         if entry.at - MAX_CLOCK_SKEW > at:  # W1, and more often the fault of this machine
             raise errors.from_the_future()
         if state is None:
-            return begin(entry, replica, pinned=None, at=at)
-        return advance(state, entry, replica, at=at)
+            return start_log(entry, replica, pinned=None, at=at)
+        return append_entry(state, entry, replica, at=at)
     except UserFacingError:
         raise
     except QuorumsealError as error:

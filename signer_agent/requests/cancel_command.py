@@ -24,10 +24,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     with open_context(arguments) as context:
-        case = context.choose(arguments.release, arguments.request, prefer_own=True)
-        if context.name not in case.request.requesters:
-            context.check_open(case)
-            reason = f"{case.request.signer} asked for {arguments.release}, so you cannot cancel it"
-            command = context.command(f"reject {case.release} {request_option(case.request)} --reason TEXT")
+        ceremony_state = context.choose(arguments.release, arguments.request, prefer_own=True)
+        if context.name not in ceremony_state.request.requesters:
+            context.check_open(ceremony_state)
+            reason = f"{ceremony_state.request.signer} asked for {arguments.release}, so you cannot cancel it"
+            command = context.command(
+                f"reject {ceremony_state.release} {request_option(ceremony_state.request)} --reason TEXT"
+            )
             raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
-        return reject(context, case, arguments.reason, yes=arguments.yes)
+        return reject(context, ceremony_state, arguments.reason, yes=arguments.yes)

@@ -27,15 +27,17 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     with open_context(arguments) as context:
-        case = context.choose(arguments.release, arguments.request, prefer_own=True)
-        context.check_open(case)
-        deadline = end_of(arguments.deadline, case.deadline, context.agent.state.settings)
+        ceremony_state = context.choose(arguments.release, arguments.request, prefer_own=True)
+        context.check_open(ceremony_state)
+        deadline = end_of(arguments.deadline, ceremony_state.deadline, context.agent.state.settings)
         draft = Extension(
-            signer=context.name, signed_at=now(), request=case.request.digest, deadline=deadline
+            signer=context.name, signed_at=now(), request=ceremony_state.request.digest, deadline=deadline
         )
         check_draft(context.agent, draft)
-        subject, later = subject_words(case.request), time_text(deadline)
-        context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
+        subject, later = subject_words(ceremony_state.request), time_text(deadline)
+        context.screen.say(
+            Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony_state.deadline)}."
+        )
         context.screen.line(f"Move it to {later}?")
         confirm(yes=arguments.yes)
         sign_and_send(context.agent, draft)

@@ -23,10 +23,13 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     with open_context(arguments) as context:
-        case = context.choose(arguments.release, arguments.request, prefer_own=True)
-        context.check_open(case)
+        ceremony_state = context.choose(arguments.release, arguments.request, prefer_own=True)
+        context.check_open(ceremony_state)
         # It says nothing but "please decide", so there is nothing to show first.
         sign_and_send(
-            context.agent, Reminder(signer=context.name, signed_at=now(), request=case.request.digest)
+            context.agent,
+            Reminder(signer=context.name, signed_at=now(), request=ceremony_state.request.digest),
         )
-        return context.finish(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")
+        return context.finish(
+            arguments.release, f"You signed a reminder of {subject_words(ceremony_state.request)}."
+        )

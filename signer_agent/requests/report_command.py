@@ -29,14 +29,20 @@ def run(arguments: Namespace) -> int:
     release, text = arguments.release, attach(arguments.reason.encode())
     with open_context(arguments) as context:
         cases = context.cases(release)
-        broken = [each for each in cases if each.is_committed and each.request.action is Action.BREAK_GLASS]
-        case = named_by(cases, arguments.request) if arguments.request else (broken or cases)[-1]
+        broken = [
+            ceremony_state
+            for ceremony_state in cases
+            if ceremony_state.is_committed and ceremony_state.request.action is Action.BREAK_GLASS
+        ]
+        ceremony_state = named_by(cases, arguments.request) if arguments.request else (broken or cases)[-1]
         own = context.agent.attachments(
-            {each.text for each in case.declarations(Report) if each.signer == context.name}
+            {report.text for report in ceremony_state.declarations(Report) if report.signer == context.name}
         )
-        if any(each.content == text.content for each in own.values()):
+        if any(attachment.content == text.content for attachment in own.values()):
             return context.finish(release, f"You have already reported that on {release}.")
-        draft = Report(signer=context.name, signed_at=now(), request=case.request.digest, text=text.digest)
+        draft = Report(
+            signer=context.name, signed_at=now(), request=ceremony_state.request.digest, text=text.digest
+        )
         check_draft(context.agent, draft)
         context.screen.line(f"Report this on the break-glass of {release}?")
         context.screen.quote(arguments.reason)

@@ -112,7 +112,7 @@ def request_release(
                 download or require_readable(request_notes(before.request)).download,
             )
             files = gather_files(before.request, None, ArtifactSources(), context.agent.settings, directory)
-        wish = RequestParams(
+        params = RequestParams(
             action=action,
             release=release,
             artifacts=artifacts,
@@ -126,12 +126,12 @@ def request_release(
             on_behalf_of=person,
         )
         return ask_for(
-            context, wish, files, ApprovalOptions.of(arguments), directory, no_approve=arguments.no_approve
+            context, params, files, ApprovalOptions.of(arguments), directory, no_approve=arguments.no_approve
         )
 
 
 def _ask_as_job(arguments: Namespace) -> int:
-    has_more = any(getattr(arguments, each) for each in _NOT_FOR_JOBS)
+    has_more = any(getattr(arguments, job) for job in _NOT_FOR_JOBS)
     if has_more or not (arguments.release and (arguments.files or arguments.image)):
         reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
         raise UserFacingError("usage.arguments", reason, "For anything else, a person asks.")
@@ -148,14 +148,14 @@ def _name_artifacts(arguments: Namespace) -> tuple[LocalArtifacts, tuple[Subject
 
         files = replace(files, images=name_images(arguments.image))
     # Images first: cosign shows the first digest of an approval.
-    in_images = (artifact for each in files.images for artifact in each.requested.subjects)
-    artifacts = (*in_images, *(each.artifact for each in files.hashed))
+    in_images = (artifact for image in files.images for artifact in image.requested.subjects)
+    artifacts = (*in_images, *(file.artifact for file in files.hashed))
     _check_apart(artifacts)
     return files, artifacts
 
 
 def _check_apart(artifacts: Sequence[Subject]) -> None:
-    for name, uses in Counter(each.name for each in artifacts).items():
+    for name, uses in Counter(subject.name for subject in artifacts).items():
         if uses > 1:
             reason = f"Two artifacts would be called {as_name(name)}"
             raise UserFacingError("usage.arguments", reason, "Name each repository once, or rename the file.")
@@ -167,20 +167,26 @@ def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
     hashes = hash_files([*named.values()], progress_meter("Hashing"))
     hashed = (
         HashedFile(
-            artifact=Subject(name=name, digest=Sha256(sha256=each.sha256)),
+            artifact=Subject(name=name, digest=Sha256(sha256=file.sha256)),
             path=found.path,
-            sha256=each.sha256,
+            sha256=file.sha256,
         )
-        for (name, found), each in zip(named.items(), hashes, strict=True)
+        for (name, found), file in zip(named.items(), hashes, strict=True)
     )
     return LocalArtifacts(hashed=tuple(hashed))
 
 
 def _find_asked_before(context: CommandContext, release: ReleaseId) -> CeremonyState:
     """Only bytes that were approved, or that one has signed for: a machine can ask in anybody's name."""
-    cases = [each for each in cases_of(context.agent.history, *release) if each.request.action.releases]
-    approved = [each for each in cases if each.is_committed]
-    if known := approved or [each for each in cases if each.request.signer == context.name]:
+    cases = [
+        ceremony_state
+        for ceremony_state in cases_of(context.agent.history, *release)
+        if ceremony_state.request.action.releases
+    ]
+    approved = [ceremony_state for ceremony_state in cases if ceremony_state.is_committed]
+    if known := approved or [
+        ceremony_state for ceremony_state in cases if ceremony_state.request.signer == context.name
+    ]:
         return known[-1]
     reason = f"You have named no files of {release}"
     raise UserFacingError("usage.arguments", reason, "Name them, or their directory, after the release.")

@@ -17,7 +17,7 @@ from quorumseal.terminal.findings_screen import draw_findings
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
-from quorumseal.terminal.untrusted_text import as_name, as_word, visible
+from quorumseal.terminal.untrusted_text import as_name, shell_quote, visible
 from signer_agent.releases.release_argument import ReleaseId
 
 _MAX_SHOWN_FILES: Final = 20
@@ -48,24 +48,27 @@ def _wish_words(request: Request, rule: Rule) -> str:
     }[request.action]
 
 
-def _need_words(need: RoleRequirement) -> str:
-    if need.role == EVERYONE:
-        return f"any {count_text(need.threshold, 'person', 'people')}"
-    return f"{need.threshold} of {need.role}"
+def _need_words(requirement: RoleRequirement) -> str:
+    if requirement.role == EVERYONE:
+        return f"any {count_text(requirement.threshold, 'person', 'people')}"
+    return f"{requirement.threshold} of {requirement.role}"
 
 
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
-    images = [as_word(each.address) for each in images_in(request.artifacts)]
+    images = [shell_quote(image.address) for image in images_in(request.artifacts)]
     for label, names in (
         ("images", images),
-        ("files", [as_name(each.name) for each in files_in(request.artifacts)]),
+        ("files", [as_name(subject.name) for subject in files_in(request.artifacts)]),
     ):
         if names:
             listed = names_text(names, limit=_MAX_SHOWN_FILES)
             yield label, listed if request.action.releases else f"{listed}, also in any other version"
     if notes.evidence:
-        yield "evidence", names_text((as_word(each.name) for each in notes.evidence), limit=_MAX_SHOWN_FILES)
+        yield (
+            "evidence",
+            names_text((shell_quote(evidence.name) for evidence in notes.evidence), limit=_MAX_SHOWN_FILES),
+        )
     if notes.download is not None:
         yield "download", visible(notes.download, limit=len(notes.download))
     if request.on_behalf_of is not None:

@@ -36,7 +36,7 @@ def run(arguments: Namespace) -> int:
 
 def request_stop(arguments: Namespace, action: Action) -> int:
     with open_context(arguments) as context, private_directory() as directory:
-        wish = RequestParams(
+        params = RequestParams(
             action=action,
             release=arguments.release,
             artifacts=_choose_artifacts(context, arguments.release, with_shared=arguments.all_files),
@@ -46,7 +46,7 @@ def request_stop(arguments: Namespace, action: Action) -> int:
         )
         return ask_for(
             context,
-            wish,
+            params,
             LocalArtifacts(),
             ApprovalOptions.of(arguments),
             directory,
@@ -64,7 +64,7 @@ def _choose_artifacts(
     request = released[-1].request
     sharing = {} if with_shared else find_sharing(context.agent, request)
     shared = frozenset[bytes]().union(*sharing.values())
-    own = tuple(each for each in request.artifacts if each.digest.sha256 not in shared)
+    own = tuple(subject for subject in request.artifacts if subject.digest.sha256 not in shared)
     if sharing:
         files = count_text(len(request.artifacts) - len(own), "file stays", "files stay")
         says = (

@@ -49,20 +49,20 @@ def counts_as_requester(agent: Agent, request: Request) -> bool:
 
 def ask_for(
     context: CommandContext,
-    wish: RequestParams,
+    params: RequestParams,
     files: LocalArtifacts,
-    consent: ApprovalOptions,
+    approval_options: ApprovalOptions,
     directory: str,
     *,
     no_approve: bool,
 ) -> int:
     """Run again after an interruption, it signs only what is still missing."""
-    agent, draft = context.agent, draft_request(context.agent, wish, at=now())
-    earlier = find_same_request(agent, wish, draft.request)
+    agent, draft = context.agent, draft_request(context.agent, params, at=now())
+    earlier = find_same_request(agent, params, draft.request)
     request, subject = earlier or draft.request, subject_words(draft.request)
     if earlier is None:
         check_draft(agent, request)
-    elif not agent.is_air_gapped and earlier.digest not in agent.state.open:
+    elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
         # Only the answer to sending it shows whether the coordinator withholds it, or never took it.
         for kept in agent.journal.unarrived():
             if kept.statement == earlier:
@@ -70,31 +70,36 @@ def ask_for(
     approves = not no_approve and counts_as_requester(agent, request) and not approved_roles(agent, request)
     if earlier is not None and not approves:
         return context.finish(
-            wish.release, f"You have already asked for {subject}.", {"request": request.digest}
+            params.release, f"You have already asked for {subject}.", {"request": request.digest}
         )
 
-    review = review_request(agent, request, files, wish.evidence, directory)
-    draw_request(context.screen, request, wish.why, agent.state, review.findings)
+    review = review_request(agent, request, files, params.evidence, directory)
+    draw_request(context.screen, request, params.why, agent.state, review.findings)
     check_approvable(files, None)
     if not approves:
         context.screen.line()
-        confirm(yes=consent.yes)
+        confirm(yes=approval_options.yes)
         request = send_request(agent, draft)
-        return context.finish(wish.release, f"You asked for {subject}.", {"request": request.digest})
+        return context.finish(params.release, f"You asked for {subject}.", {"request": request.digest})
 
-    approval = state_checks(context, draft_approval(agent, request, consent), review, consent)
+    approval = state_checks(
+        context, draft_approval(agent, request, approval_options), review, approval_options
+    )
     despite = despite_words(review.warnings)
     question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
     # --reason says what the release is for, and was written before the warnings were seen.
-    excuse = consent.why if consent.yes or consent.despite else None
+    excuse = approval_options.why if approval_options.yes or approval_options.despite else None
     why = obtain_consent(
-        context, question, review, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
+        context,
+        question,
+        review,
+        replace(approval_options, despite=approval_options.despite | _ASKED_FOR, why=excuse),
     )
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
     sign_approval(agent, approval, review, why if review.warnings else None)
     return context.finish(
-        wish.release, f"You asked for {subject}, and approved it{despite}.", {"request": request.digest}
+        params.release, f"You asked for {subject}, and approved it{despite}.", {"request": request.digest}
     )
 
 

@@ -27,15 +27,15 @@ def show_change(
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
     stream = sys.stderr if context.as_json else sys.stdout
-    look, form = look_of(stream, os.environ), DiffFormat.asked(as_page=as_page, as_json=as_json)
+    style, form = look_of(stream, os.environ), DiffFormat.asked(as_page=as_page, as_json=as_json)
     with private_directory() as directory:
         try:
-            sample = gather_sample(
+            inputs = gather_sample(
                 context.agent, review.request, review.files, {}, directory, for_reading=True
             )
         except OSError:
             raise UserFacingError("review.diff", NO_COPY, "Try again.") from None
         drawn = ask_for_diff(
-            DiffParams(sample=sample, form=form, width=look.width, color=look.color, source=source)
+            DiffParams(sample=inputs, form=form, width=style.width, color=style.color, source=source)
         )
     return show_diff(drawn, form, stream)

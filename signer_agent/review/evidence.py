@@ -13,7 +13,7 @@ from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import Unreadable
 from quorumseal.system.files import open_plain_file
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 
 
@@ -25,10 +25,10 @@ def name_files(paths: Sequence[str]) -> dict[str, UnhashedFile]:
         try:
             check_artifact_name(name).encode()
         except (FormatError, UnicodeError):
-            reason = f"{as_word(file.path)} has a name that other systems cannot use"
+            reason = f"{shell_quote(file.path)} has a name that other systems cannot use"
             raise UserFacingError("usage.file", reason, "Rename it.") from None
         if named.setdefault(name, file) is not file:
-            reason = f"{as_word(named[name].path)} and {as_word(file.path)} would have the same name"
+            reason = f"{shell_quote(named[name].path)} and {shell_quote(file.path)} would have the same name"
             raise UserFacingError("usage.file", reason, "Name the directory that holds both, or rename one.")
     return named
 
@@ -46,13 +46,17 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
     return evidence
 
 
-def read_evidence(agent: Agent, case: CeremonyState) -> dict[str, bytes]:
+def read_evidence(agent: Agent, ceremony_state: CeremonyState) -> dict[str, bytes]:
     """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
-    listed = () if isinstance(case.notes, Unreadable) else case.notes.evidence
-    uses = Counter(each.name for each in listed)
-    named = [each for each in listed[:MAX_EVIDENCE_FILES] if uses[each.name] == 1]
-    found = agent.attachments({each.attachment for each in named})
-    return {each.name: found[each.attachment].content for each in named if each.attachment in found}
+    listed = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
+    uses = Counter(evidence.name for evidence in listed)
+    named = [evidence for evidence in listed[:MAX_EVIDENCE_FILES] if uses[evidence.name] == 1]
+    found = agent.attachments({evidence.attachment for evidence in named})
+    return {
+        evidence.name: found[evidence.attachment].content
+        for evidence in named
+        if evidence.attachment in found
+    }
 
 
 def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
@@ -64,5 +68,5 @@ def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
             with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)
     except OSError as error:
-        reason = f"The evidence cannot be saved in {as_word(directory)}: {error.strerror}"
+        reason = f"The evidence cannot be saved in {shell_quote(directory)}: {error.strerror}"
         raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None

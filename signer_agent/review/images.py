@@ -11,7 +11,7 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, images_in
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 
 _OTHER_IMAGE: Final = "is another image than was requested"
 
@@ -44,13 +44,13 @@ class ResolvedImage(Frozen):
 
 def name_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     """Return the images that a requester's tags name now."""
-    described = describe([ImageQuery(address=each) for each in addresses])
-    for each in described:
-        if each.trouble:
-            raise each.trouble.explain()
+    described = describe([ImageQuery(address=address) for address in addresses])
+    for image_description in described:
+        if image_description.trouble:
+            raise image_description.trouble.explain()
     return tuple(
-        ResolvedImage(requested=images_in(each.artifacts)[0], described=each, was_typed=True)
-        for each in described
+        ResolvedImage(requested=images_in(description.artifacts)[0], described=description, was_typed=True)
+        for description in described
     )
 
 
@@ -58,10 +58,10 @@ def look_at_images(
     artifacts: Sequence[Subject], released: Sequence[Subject], fetch: tuple[str, ...]
 ) -> tuple[ResolvedImage, ...]:
     """Describe the images of a request, contacting only the registries that ``fetch`` allows."""
-    images, before = images_in(artifacts), {each.name: each.digest for each in images_in(released)}
+    images, before = images_in(artifacts), {image.name: image.digest for image in images_in(released)}
     wanted = [
-        ImageQuery(address=each.address, name=each.name, before=before.get(each.name), fetch=fetch)
-        for each in images
+        ImageQuery(address=image.address, name=image.name, before=before.get(image.name), fetch=fetch)
+        for image in images
     ]
     return tuple(
         ResolvedImage(requested=image, described=described)
@@ -71,25 +71,25 @@ def look_at_images(
 
 def find_in_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:
     """The last two are the codes that files have for the same."""
-    for each in images:
-        address = each.requested.address
-        if objection := each.objection:
+    for image in images:
+        address = image.requested.address
+        if objection := image.objection:
             says = "What the registry has is not the requested image, or cannot be approved"
-            yield Finding(code=other, mark=Severity.ALARM, says=says, quotes=(address, objection))
-        elif trouble := each.described.trouble:
+            yield Finding(code=other, mark=Severity.CRITICAL, says=says, quotes=(address, objection))
+        elif trouble := image.described.trouble:
             quotes = address, trouble.reason, trouble.next_step
             yield Finding(code=missing, mark=Severity.WARNING, says="An image was not checked", quotes=quotes)
         else:
             says = "The image matches, but comes from where the requester says"
             yield Finding(code="in-registry", mark=Severity.UNKNOWN, says=says, quotes=(address,))
-            yield from each.described.findings
+            yield from image.described.findings
 
 
 def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:
-    for each in images:
-        if each.objection:
-            why = each.described.trouble.explain().reason if each.described.trouble else ""
+    for image in images:
+        if image.objection:
+            why = image.described.trouble.explain().reason if image.described.trouble else ""
             what = f"cannot be approved ({why})" if why else _OTHER_IMAGE
-            reason = f"Nothing was signed: {as_word(each.requested.address)} {what}"
+            reason = f"Nothing was signed: {shell_quote(image.requested.address)} {what}"
             next_step = "Ask the requester why, or reject it:" if reject_command else "Name the image again."
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")

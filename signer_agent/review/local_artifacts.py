@@ -64,7 +64,7 @@ def gather_files(
 ) -> LocalArtifacts:
     """Hash the files, and ask the registries of images; those are compared with what was ``released``."""
     files = _gather_plain_files(request, address, sources, settings, private_directory)
-    if not any(each.uri for each in request.artifacts):
+    if not any(subject.uri for subject in request.artifacts):
         return files
     from signer_agent.review.images import look_at_images
 
@@ -80,7 +80,7 @@ def _gather_plain_files(
 ) -> LocalArtifacts:
     """Hash the signer's own copies; download what is missing, if they agree."""
     hashed = find_artifacts(request, sources.paths, usual_directories(settings), progress_meter("Hashing"))
-    missing = [each for each in _missing(request, hashed) if each.uri is None]
+    missing = [subject for subject in _missing(request, hashed) if subject.uri is None]
     if address is None or not missing:
         return LocalArtifacts(hashed=tuple(hashed))
 
@@ -103,17 +103,17 @@ def find_in_files(request: Request, files: LocalArtifacts) -> Iterator[Finding]:
         from signer_agent.review.images import find_in_images
 
         yield from find_in_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
-    in_images = {artifact for each in files.images for artifact in each.requested.subjects}
-    if others := [each for each in files.hashed if not each.matches]:
+    in_images = {artifact for image in files.images for artifact in image.requested.subjects}
+    if others := [file for file in files.hashed if not file.matches]:
         says = f"{count_text(len(others), 'file has', 'files have')} other bytes than were requested"
-        yield Finding(code=OTHER_BYTES, mark=Severity.ALARM, says=says, quotes=tuple(map(_source, others)))
-    if missing := [each for each in _missing(request, files.hashed) if each not in in_images]:
+        yield Finding(code=OTHER_BYTES, mark=Severity.CRITICAL, says=says, quotes=tuple(map(_source, others)))
+    if missing := [subject for subject in _missing(request, files.hashed) if subject not in in_images]:
         says = f"{count_text(len(missing), 'file is', 'files are')} not on this machine, and not checked"
-        quotes = (*filter(None, [files.not_downloaded]), *(each.name for each in missing))
+        quotes = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
         yield Finding(code=FILES_MISSING, mark=Severity.WARNING, says=says, quotes=quotes)
     if others or missing or not files.hashed:
         return
-    if any(each.is_downloaded for each in files.hashed):
+    if any(file.is_downloaded for file in files.hashed):
         says = "The files match, but come from where the requester says: you have no copy of your own"
         yield Finding(code="downloaded", mark=Severity.UNKNOWN, says=says)
     else:
@@ -127,19 +127,19 @@ def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
         from signer_agent.review.images import check_images
 
         check_images(files.images, reject_command)
-    for each in files.hashed:
-        if not each.matches:
-            reason = f"Nothing was signed: {as_name(_source(each))} has other bytes than were requested"
+    for file in files.hashed:
+        if not file.matches:
+            reason = f"Nothing was signed: {as_name(_source(file))} has other bytes than were requested"
             next_step = (
                 "Name the right file; or, if yours is right:" if reject_command else "Name the right file."
             )
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
-        check_is_no_manifest(each.path, each.sha256, each.artifact.name)
+        check_is_no_manifest(file.path, file.sha256, file.artifact.name)
 
 
 def _missing(request: Request, hashed: Sequence[HashedFile]) -> list[Subject]:
-    found = {each.artifact for each in hashed}
-    return [each for each in request.artifacts if each not in found]
+    found = {file.artifact for file in hashed}
+    return [subject for subject in request.artifacts if subject not in found]
 
 
 def _source(file: HashedFile) -> str:

@@ -43,26 +43,29 @@ class RequestContext(Frozen):
     """This signer's name, if the journal has a rejection that applies to the request."""
 
 
-def find_in_log(request: Request, background: RequestContext, *, at: datetime) -> Iterator[Finding]:
+def find_in_log(request: Request, request_context: RequestContext, *, at: datetime) -> Iterator[Finding]:
     if request.on_behalf_of is not None:
         says = f"The machine {request.signer} says that it asks for {request.on_behalf_of}"
         yield Finding(code="by-machine", mark=Severity.CLAIM, says=says)
-    for case in background.cases:
-        if case.request.digest == request.digest:
-            yield from _find_missing_texts(case, background)
-            yield from _find_rejections(case)
-    if name := background.unlogged_objector:
+    for ceremony_state in request_context.cases:
+        if ceremony_state.request.digest == request.digest:
+            yield from _find_missing_texts(ceremony_state, request_context)
+            yield from _find_rejections(ceremony_state)
+    if name := request_context.unlogged_objector:
         yield _alarm(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
         yield _warning("waiver", f"Nobody has to check {names_text(sorted(request.waivers))}")
     if not request.action.releases:
-        yield from _find_reach(request, background)
+        yield from _find_reach(request, request_context)
         return
-    yield from _find_other_requests(request, background.cases)
-    yield from _find_revocations(request, background.revocations, at)
-    if not any(each.is_committed and each.request.action.releases for each in background.cases):
-        yield from find_odd_version(request.version, background.last_versions)
-    yield from find_odd_names([each.name for each in request.artifacts])
+    yield from _find_other_requests(request, request_context.cases)
+    yield from _find_revocations(request, request_context.revocations, at)
+    if not any(
+        ceremony_state.is_committed and ceremony_state.request.action.releases
+        for ceremony_state in request_context.cases
+    ):
+        yield from find_odd_version(request.version, request_context.last_versions)
+    yield from find_odd_names([subject.name for subject in request.artifacts])
 
 
 def find_odd_version(version: str, last_versions: Sequence[str]) -> Iterator[Finding]:
@@ -80,30 +83,37 @@ def find_odd_names(names: Sequence[str]) -> Iterator[Finding]:
         yield _warning("look-alike-name", f"{count_text(len(odd), 'name')} could be taken for another", odd)
 
 
-def _find_missing_texts(case: CeremonyState, background: RequestContext) -> Iterator[Finding]:
-    notes = case.notes
+def _find_missing_texts(ceremony_state: CeremonyState, request_context: RequestContext) -> Iterator[Finding]:
+    notes = ceremony_state.notes
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
         return
-    if notes.reason is not None and notes.reason not in background.attachments:
-        yield _alarm("reason-missing", f"What {case.request.signer} wrote is erased, or withheld")
-    if missing := [each.name for each in notes.evidence if each.name not in background.evidence]:
+    if notes.reason is not None and notes.reason not in request_context.attachments:
+        yield _alarm("reason-missing", f"What {ceremony_state.request.signer} wrote is erased, or withheld")
+    if missing := [
+        evidence.name for evidence in notes.evidence if evidence.name not in request_context.evidence
+    ]:
         yield _warning("evidence-missing", "Evidence is named, but erased or withheld", missing)
 
 
-def _find_rejections(case: CeremonyState) -> Iterator[Finding]:
-    if rejecting := case.objectors:
+def _find_rejections(ceremony_state: CeremonyState) -> Iterator[Finding]:
+    if rejecting := ceremony_state.objectors:
         yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected it")
 
 
 def find_colleagues_warnings(
-    case: CeremonyState, attached: AttachmentSet, own: Iterable[Finding]
+    ceremony_state: CeremonyState, attached: AttachmentSet, own: Iterable[Finding]
 ) -> Iterator[Finding]:
     """Yield one finding for all that only others saw: a script must not sign past their words."""
-    known = {(each.code, mark) for each in own if each.is_warning for mark in (each.mark, Severity.WARNING)}
+    known = {
+        (finding.code, severity)
+        for finding in own
+        if finding.is_warning
+        for severity in (finding.mark, Severity.WARNING)
+    }
     theirs = [
-        (each.decision.signer, finding)
-        for each in case.ceremony.decisions
-        for finding in attached.findings(each.decision)
+        (decision.decision.signer, finding)
+        for decision in ceremony_state.ceremony.decisions
+        for finding in attached.findings(decision.decision)
         if finding.is_warning
         and finding.code != COLLEAGUE_WARNED
         and (finding.code, finding.mark) not in known
@@ -111,32 +121,43 @@ def find_colleagues_warnings(
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
         yield _alarm(MISSING_FINDINGS.code, f"What {names_text(unknown)} found is erased, or withheld")
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
-        mark = (
-            Severity.ALARM
-            if any(finding.mark is Severity.ALARM for _, finding in theirs)
+        severity = (
+            Severity.CRITICAL
+            if any(finding.mark is Severity.CRITICAL for _, finding in theirs)
             else Severity.WARNING
         )
         who, codes = sorted({name for name, _ in theirs}), sorted({finding.code for _, finding in theirs})
         says = f"{names_text(who)} signed with warnings that this machine did not find"
-        yield Finding(code=COLLEAGUE_WARNED, mark=mark, says=says, quotes=(", ".join(codes),))
+        yield Finding(code=COLLEAGUE_WARNED, mark=severity, says=says, quotes=(", ".join(codes),))
 
 
 def _find_other_requests(request: Request, cases: Iterable[CeremonyState]) -> Iterator[Finding]:
     others = [
-        each for each in cases if each.request.action.releases and each.request.digest != request.digest
+        ceremony_state
+        for ceremony_state in cases
+        if ceremony_state.request.action.releases and ceremony_state.request.digest != request.digest
     ]
     rejecting: set[str] = set()
-    for case in others:
-        is_settled = case.is_committed and case.request.action is Action.RELEASE  # a full quorum knew of them
-        rejecting = set() if is_settled else rejecting | case.objectors
+    for ceremony_state in others:
+        is_settled = (
+            ceremony_state.is_committed and ceremony_state.request.action is Action.RELEASE
+        )  # a full quorum knew of them
+        rejecting = set() if is_settled else rejecting | ceremony_state.objectors
     if rejecting:
         yield _warning("rejected-before", f"{names_text(sorted(rejecting))} rejected this version before")
 
-    differing = [each for each in others if set(each.request.artifacts) != set(request.artifacts)]
+    differing = [
+        ceremony_state
+        for ceremony_state in others
+        if set(ceremony_state.request.artifacts) != set(request.artifacts)
+    ]
     replaced = find_superseded(request)
-    if any(each.is_committed for each in differing):
+    if any(ceremony_state.is_committed for ceremony_state in differing):
         yield _warning("other-release", "This version was released before, with other files")
-    elif any(each.ending is None and each.request.digest != replaced for each in differing):
+    elif any(
+        ceremony_state.ending is None and ceremony_state.request.digest != replaced
+        for ceremony_state in differing
+    ):
         yield _warning("other-request", "Another request for this version is open, with other files")
     elif differing:
         says = "This version was asked for before, with other files"
@@ -149,31 +170,35 @@ def _find_revocations(
     """A verifier believes ``lifts``, so signers must know what each frees (What signers must check)."""
     if not request.lifts <= revocations.keys():
         yield _alarm("lift-unknown", "It lifts a revocation or hold that this machine has never seen")
-    hashes = {each.digest.sha256 for each in request.artifacts}
-    for commit, each in revocations.items():
-        what = f"the {'hold' if each.until else 'revocation'} of {each.product} {each.version}"
-        has_bytes = bool(each.artifacts & hashes)
+    hashes = {subject.digest.sha256 for subject in request.artifacts}
+    for commit, revocation in revocations.items():
+        what = (
+            f"the {'hold' if revocation.until else 'revocation'} of {revocation.product} {revocation.version}"
+        )
+        has_bytes = bool(revocation.artifacts & hashes)
         if commit in request.lifts:
             frees = "the very bytes that were stopped" if has_bytes else "other bytes than were stopped"
             yield _warning("lift", f"It lifts {what}, for {frees}")
-        elif (has_bytes or each.version == request.version) and each.holds_at(at):
+        elif (has_bytes or revocation.version == request.version) and revocation.holds_at(at):
             yield _alarm("stopped", f"It falls under {what}, so consumers will refuse it")
         elif has_bytes:
             yield _warning("held-before", f"It has bytes that were under {what}")
 
 
-def _find_reach(request: Request, background: RequestContext) -> Iterator[Finding]:
+def _find_reach(request: Request, request_context: RequestContext) -> Iterator[Finding]:
     """A revocation stops its bytes under every version, so one of an old version could hit the newest."""
     released = [
-        each.request for each in background.cases if each.is_committed and each.request.action.releases
+        ceremony_state.request
+        for ceremony_state in request_context.cases
+        if ceremony_state.is_committed and ceremony_state.request.action.releases
     ]
     if not released:
         yield _warning("never-released", f"{request.product} {request.version} was never released")
     own = {artifact.digest for each in released for artifact in each.artifacts}
-    if foreign := [each.name for each in request.artifacts if each.digest not in own]:
+    if foreign := [subject.name for subject in request.artifacts if subject.digest not in own]:
         yield _alarm("other-files", "It also stops files that this version never had", foreign)
-    if background.sharing_versions:
-        versions = names_text(background.sharing_versions)
+    if request_context.sharing_versions:
+        versions = names_text(request_context.sharing_versions)
         yield _warning("shared-files", f"It also stops files of {request.product} {versions}")
 
 
@@ -192,4 +217,4 @@ def _warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
 
 
 def _alarm(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Severity.ALARM, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))

@@ -13,7 +13,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.renewal import find_backlog
-from quorumseal.rules.state import case_of
+from quorumseal.rules.state import get_ceremony_state
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
 from signer_agent.agent import Agent
@@ -53,8 +53,12 @@ class ActivityReporter:
                 )
                 self._screen.command("Resume them:", agent.home.command("request --reapprove"))
             self.waiting, self._asks_at = [], 0
-        cases = state.open.values() if self._seen is None else self._changed_cases(agent, self._seen)
-        for release in dict.fromkeys((each.request.product, each.request.version) for each in cases):
+        cases = (
+            state.open_ceremonies.values() if self._seen is None else self._changed_cases(agent, self._seen)
+        )
+        for release in dict.fromkeys(
+            (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in cases
+        ):
             self._tell(agent, agent.record(cases_of(agent.history, *release)))
         self._seen, self._policy = state.size, state.policy.digest
         if name in state.root.persons and time.monotonic() >= self._asks_at:
@@ -69,17 +73,17 @@ class ActivityReporter:
         cases = []
         for request in dict.fromkeys(filter(None, named)):
             with suppress(QuorumsealError):  # a note may name anything
-                cases.append(case_of(request, state, agent.history))
+                cases.append(get_ceremony_state(request, state, agent.history))
         return cases
 
     def _tell(self, agent: Agent, record: ReleaseRecord) -> None:
         viewer = Viewer(name=agent.settings.name, options=agent.home.option)
         release, is_awaited = f"{record.product}@{record.version}", record.awaits(agent.settings.name)
         self.waiting = [each for each in self.waiting if each != release] + [release] * is_awaited
-        still_open = [each for each in record.requests if each.is_open]
+        still_open = [request for request in record.requests if request.is_open]
         for request in still_open:
-            mark, line = request_line(record, request, viewer)
-            self._screen.say(mark if request.action is Action.RELEASE else Severity.WARNING, line)
+            severity, line = request_line(record, request, viewer)
+            self._screen.say(severity if request.action is Action.RELEASE else Severity.WARNING, line)
         if not still_open:
             self._screen.say(*verdict_line(record, viewer))
         if any(viewer.name in step.who for step in record.next):
@@ -88,7 +92,9 @@ class ActivityReporter:
 
     def _tell_proposals(self, agent: Agent) -> None:
         name, proposals = agent.settings.name, open_proposals(agent.link.get_pending(), agent)
-        awaiting = {each.policy.digest for each in proposals if name in awaited_signers(each, agent.state)}
+        awaiting = {
+            proposal.policy.digest for proposal in proposals if name in awaited_signers(proposal, agent.state)
+        }
         if awaiting - self._told_proposals:
             self._screen.say(Severity.WAITING, "A proposed policy waits for you.")
             self._screen.command("Read it, and sign:", agent.home.command("policy sign"))

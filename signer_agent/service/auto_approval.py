@@ -13,7 +13,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of
 from quorumseal.rules.pending_approvers import whose_turn
 from quorumseal.terminal.screen import Screen, no_progress
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.agent import Agent
 from signer_agent.replica.errors import explain
 from signer_agent.review.approval import ApprovalOptions, check_may_approve, draft_approval, sign_approval
@@ -40,7 +40,7 @@ class AutoApprover:
     def check_settings(self, agent: Agent) -> None:
         if agent.settings.approve_matching and agent.settings.artifacts is None:
             reason = "approve_matching needs a directory with this machine's own builds"
-            next_step = f"Set artifacts in {as_word(str(agent.home.settings_file))}."
+            next_step = f"Set artifacts in {shell_quote(str(agent.home.settings_file))}."
             raise UserFacingError("usage.settings", reason, next_step)
 
     def approve_matching(self, agent: Agent) -> None:
@@ -52,15 +52,18 @@ class AutoApprover:
             agent.warn(f"approve_matching does nothing: {name} is a person, and must see what they sign.")
             return
         self._put_off = {
-            request: each for request, each in self._put_off.items() if request in agent.state.open
+            request: each for request, each in self._put_off.items() if request in agent.state.open_ceremonies
         }
-        for request in [*agent.state.open]:
-            case, (due, pause, why) = agent.state.open.get(request), self._put_off.get(request, (0, 0, ""))
-            if case is None or time.monotonic() < due or not _is_for_machine(agent, case):
+        for request in [*agent.state.open_ceremonies]:
+            ceremony_state, (due, pause, why) = (
+                agent.state.open_ceremonies.get(request),
+                self._put_off.get(request, (0, 0, "")),
+            )
+            if ceremony_state is None or time.monotonic() < due or not _is_for_machine(agent, ceremony_state):
                 continue
-            release = f"{case.request.product} {case.request.version}"
+            release = f"{ceremony_state.request.product} {ceremony_state.request.version}"
             try:
-                _approve(agent, case)
+                _approve(agent, ceremony_state)
                 self._screen.say(Severity.PROVED, f"This machine has the same bytes, and approved {release}.")
             except QuorumsealError as error:
                 reason = explain(error, agent.home.option).reason
@@ -70,20 +73,22 @@ class AutoApprover:
                 self._put_off[request] = time.monotonic() + pause, pause, reason
 
 
-def _is_for_machine(agent: Agent, case: CeremonyState) -> bool:
+def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
     """People decide on revocations, on break-glass, and on its ratification."""
-    request, invited = case.request, whose_turn(case, agent.state).values()
+    request, invited = ceremony_state.request, whose_turn(ceremony_state, agent.state).values()
     if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
         return False
-    unarrived = (each.statement for each in agent.journal.unarrived())
-    if any(isinstance(each, Decision) and each.request == request.digest for each in unarrived):
+    unarrived = (item.statement for item in agent.journal.unarrived())
+    if any(
+        isinstance(statement, Decision) and statement.request == request.digest for statement in unarrived
+    ):
         return False
     others = cases_of(agent.history, request.product, request.version)
-    return not any(each.is_committed and each.request.action is Action.BREAK_GLASS for each in others)
+    return not any(state.is_committed and state.request.action is Action.BREAK_GLASS for state in others)
 
 
-def _approve(agent: Agent, case: CeremonyState) -> None:
-    request = case.request
+def _approve(agent: Agent, ceremony_state: CeremonyState) -> None:
+    request = ceremony_state.request
     draft = draft_approval(agent, request, _PLAIN_CONSENT)
     check_may_approve(agent, draft, request)
     # Neither the present directory nor a download: the requester's own copy always matches.
@@ -92,10 +97,10 @@ def _approve(agent: Agent, case: CeremonyState) -> None:
     files = LocalArtifacts(hashed=tuple(find_artifacts(request, (), [built], no_progress)))
     check_approvable(files, "")
     with private_directory() as directory:
-        review = review_request(agent, request, files, read_evidence(agent, case), directory)
+        review = review_request(agent, request, files, read_evidence(agent, ceremony_state), directory)
     # What is inside is for people to judge, and nobody tells a machine "despite".  It signs what it found.
-    inside = [each for each in review.inspection.findings if each.code != INSPECTOR_FAILED]
-    if warnings := [each for each in review.warnings if each not in inside]:
+    inside = [finding for finding in review.inspection.findings if finding.code != INSPECTOR_FAILED]
+    if warnings := [finding for finding in review.warnings if finding not in inside]:
         raise UserFacingError("review.warnings", visible(warnings[0].says), "")
     if unmade := sorted(draft.checks - review.inspection.checks):
         raise UserFacingError("review.checks", f"No program here makes the check {unmade[0]}", "")

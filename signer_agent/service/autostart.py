@@ -12,7 +12,7 @@ from typing import Final
 
 from quorumseal.errors import UserFacingError
 from quorumseal.system.files import replace_file
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 
 _MAX_PROGRAM_SECONDS: Final = 20
@@ -44,7 +44,7 @@ def start_at_login(home: AgentHome) -> Path:
         steps = [("systemctl", "--user", *verb) for verb in verbs]
     for step in steps:
         if not _succeeds(*step):
-            reason = f"Your agent does not start at login: {' '.join(map(as_word, step))} failed"
+            reason = f"Your agent does not start at login: {' '.join(map(shell_quote, step))} failed"
             raise UserFacingError(
                 "agent.login", reason, "Start it yourself:", command=home.command("agent run")
             )
@@ -92,7 +92,7 @@ def _write(file: Path, data: bytes) -> None:
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        reason = f"{as_word(str(file.parent))} cannot be made: {error.strerror}"
+        reason = f"{shell_quote(str(file.parent))} cannot be made: {error.strerror}"
         raise UserFacingError("agent.login", reason, "Check that you may write there.") from None
     replace_file(str(file), data)
 

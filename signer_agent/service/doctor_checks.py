@@ -16,7 +16,7 @@ from quorumseal.keys.sources import SERVICES, SSH_AGENT, open_key, read_public_k
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.rules.notes import require_readable
 from quorumseal.terminal.times import day_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import damaged, explain
@@ -50,7 +50,7 @@ def _try(part: Callable[[Agent], Iterable[DiagnosticResult]], agent: Agent) -> I
 
 
 def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
-    directory = as_word(str(agent.home.directory))
+    directory = shell_quote(str(agent.home.directory))
     if agent.home.directory.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
         yield wrong(f"Others can replace the files in {directory}", "Close it", f"chmod 700 {directory}")
     if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
@@ -69,7 +69,7 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
         if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
             says = "Your ssh-agent may be forwarded, so root on this machine could sign as you"
             yield warning(says, "Sign on the machine that has the key.")
-        yield fine(f"The key {as_word(source)} is at hand")
+        yield fine(f"The key {shell_quote(source)} is at hand")
 
 
 def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -85,7 +85,7 @@ def _examine_journal(agent: Agent) -> Iterator[DiagnosticResult]:
             yield wrong(says, "Tell your colleagues yourself, and the operator.")
         else:
             yield warning(says, "Each command sends it again. If it stays so, tell the operator.")
-    if agent.replica.forks() and not agent.replica.is_forked:
+    if agent.replica.forks() and not agent.replica.has_split_view:
         command = agent.home.command("fetch --log log.transfer")
         yield warning("An earlier log had two histories", "See that your auditor has the proof", command)
 

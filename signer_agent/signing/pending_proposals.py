@@ -3,7 +3,7 @@
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.proposals import Proposal, check_follows, merge_proposals
+from quorumseal.rules.proposals import Proposal, check_valid_successor, merge_proposals
 from quorumseal.rules.state import LogState
 from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
@@ -12,12 +12,12 @@ from signer_agent.agent import Agent
 def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal]:
     """Return those that could be the next policy, with their valid signatures alone."""
     state, found = agent.state, {}
-    for each in pending.proposals:
-        if _has_made_up_root(each, state):
+    for proposal in pending.proposals:
+        if _has_made_up_root(proposal, state):
             continue
         try:
-            check_follows(each, state, agent.history)
-            found[each.policy.digest] = merge_proposals(None, each, state)
+            check_valid_successor(proposal, state, agent.history)
+            found[proposal.policy.digest] = merge_proposals(None, proposal, state)
         except QuorumsealError as error:
             # This is only a warning, because one member's proposal must not stop the other proposals.
             if error.code == "proposal.unreadable":
@@ -31,6 +31,6 @@ def _has_made_up_root(proposal: Proposal, state: LogState) -> bool:
     """Nobody may sign one that no member has signed, and seating its signers could take hours."""
     payload = proposal.root_payload
     return payload is not None and not any(
-        state.root.signers_of(Envelope(payload=payload, signatures=(each,)))
-        for each in proposal.root_signatures
+        state.root.signers_of(Envelope(payload=payload, signatures=(signature,)))
+        for signature in proposal.root_signatures
     )

@@ -10,8 +10,8 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, write_payload
 from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
-from quorumseal.rules.admission import admit
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.state import LogState
 from signer_agent.agent import Agent
@@ -21,7 +21,7 @@ _Statement = TypeVar("_Statement", bound=Statement)
 
 def now() -> datetime:
     """Return the present instant as documents write it."""
-    return cut_to_milliseconds(datetime.now(UTC))
+    return truncate_to_milliseconds(datetime.now(UTC))
 
 
 def attach(content: bytes) -> Attachment:
@@ -31,7 +31,9 @@ def attach(content: bytes) -> Attachment:
 
 def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> None:
     """Refuse what the coordinator would refuse, before anybody is asked or touches a key."""
-    admit(with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now())
+    check_admissible(
+        with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now()
+    )
 
 
 def sign_and_send(

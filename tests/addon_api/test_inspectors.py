@@ -34,9 +34,9 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.usefixtures("modules")
 def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_from_it() -> None:
     found = inspect(SAMPLE, ["missing", "honest"])
-    assert [(each.mark, each.quotes) for each in found.findings] == [
-        (Severity.ALARM, ()),
-        (Severity.ALARM, ("widget.tgz",)),
+    assert [(finding.mark, finding.quotes) for finding in found.findings] == [
+        (Severity.CRITICAL, ()),
+        (Severity.CRITICAL, ("widget.tgz",)),
     ]
     assert found.checks == {"scan"}
 
@@ -53,7 +53,7 @@ def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_fro
 def test_an_inspector_that_fails_has_passed_no_check(modules: Path, ending: str) -> None:
     (modules / "failing.py").write_text(HONEST + ending)
     found = inspect(SAMPLE, ["failing"], max_seconds=1 if "sleep" in ending else 60)
-    assert ([each.code for each in found.findings], found.checks) == (["inspector-failed"], frozenset())
+    assert ([finding.code for finding in found.findings], found.checks) == (["inspector-failed"], frozenset())
 
 
 def test_a_download_in_the_present_directory_is_never_taken_for_an_inspector(

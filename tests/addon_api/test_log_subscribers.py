@@ -26,11 +26,11 @@ def host_of(served: GrpcOrg) -> SubscriberHost:
 def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         served.ask()
-        assert [each.position for each in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
+        assert [stored.position for stored in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
         for note in (b"first", b"second"):
-            host_of(served).remember("mail", "bookmark", note)
-        assert host_of(served).recall("mail", "bookmark") == b"second"
-        assert host_of(served).recall("registry", "bookmark") is None
+            host_of(served).put_value("mail", "bookmark", note)
+        assert host_of(served).get_value("mail", "bookmark") == b"second"
+        assert host_of(served).get_value("registry", "bookmark") is None
 
 
 def test_a_service_that_is_missing_or_crashes_stops_no_other(
@@ -43,7 +43,7 @@ def test_a_service_that_is_missing_or_crashes_stops_no_other(
         for thread in start_services(["missing", "crashing", "honest"], host_of(served), stop):
             thread.join()
     assert stop.is_set()
-    assert {each.name for each in caplog.records if each.exc_info} == {
+    assert {record.name for record in caplog.records if record.exc_info} == {
         "the add-on missing",
         "the add-on crashing",
     }

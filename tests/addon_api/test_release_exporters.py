@@ -39,15 +39,15 @@ class Site:
             self.host,
             "signatures",
             publish=self._publish,
-            withdraw=lambda case: self.host.put_beside("signatures", case.release, {}),
+            withdraw=lambda ceremony_state: self.host.put_beside("signatures", ceremony_state.release, {}),
             edition=lambda *_: self.key,
         ).work(threading.Event())
 
-    def _publish(self, case: CeremonyState) -> None:
-        self.host.put_beside("signatures", case.release, {"linux/SUMS.sig": self.key.encode()})
-        if case.release in self.failing:
+    def _publish(self, ceremony_state: CeremonyState) -> None:
+        self.host.put_beside("signatures", ceremony_state.release, {"linux/SUMS.sig": self.key.encode()})
+        if ceremony_state.release in self.failing:
             raise UserFacingError("key.token", "The token is unplugged", "Plug it in.")
-        self.signed.append(case.release)
+        self.signed.append(ceremony_state.release)
 
     def release(self, version: str) -> Request:
         asked = self.served.approve(self.served.ask(version))
@@ -62,7 +62,7 @@ class Site:
         self.served.approve(asked)
 
     def directories(self) -> set[str]:
-        return {each.name for each in self.web.glob("*.signatures")}
+        return {path.name for path in self.web.glob("*.signatures")}
 
 
 @pytest.fixture
@@ -102,7 +102,7 @@ def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdra
     [owed] = site.host.published(first.digest).undelivered
     assert owed.trouble == "signatures for widget@1.0: The token is unplugged"
     assert site.host.published(second.digest).undelivered == ()
-    assert [each.next_step for each in site.publisher.obstacles()] == ["Plug it in."]
+    assert [error.next_step for error in site.publisher.obstacles()] == ["Plug it in."]
 
     site.revoke("1.0", first)
     site.work()
@@ -139,7 +139,7 @@ def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Pa
     (tmp_path / "widget@1.0.signatures").symlink_to("dist")
     write_beside(str(tmp_path), "widget@1.0", [("signatures/widget.tgz", b"other")])
     assert (tmp_path / "dist" / "widget.tgz").read_text() == "approved"
-    assert sorted(each.name for each in tmp_path.iterdir()) == ["dist", "widget@1.0.signatures"]
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["dist", "widget@1.0.signatures"]
 
 
 @pytest.mark.parametrize(

@@ -33,15 +33,15 @@ def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_s
         answers.append(Future())
         return answers[-1]
 
-    served.handlers["wait"], link = wait, served.link("bob")
+    served.handlers["wait"], transport = wait, served.link("bob")
     with ThreadPoolExecutor() as threads:
-        waiting = threads.submit(link.call_add_on, "wait", b"", wait_seconds=60)
+        waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
         eventually(lambda: answers)
-        assert link.call_add_on("wait", b"") == b""
+        assert transport.call_add_on("wait", b"") == b""
         assert answers[1].cancelled()
         answers[0].set_result(b"now")
         assert waiting.result() == b"now"
-        waiting = threads.submit(link.call_add_on, "wait", b"", wait_seconds=60)
+        waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
         eventually(lambda: answers[2:])
         served.api.close()
         assert error_of(waiting.result).code == "coordinator.unreachable"  # at this address, and at once

@@ -139,4 +139,4 @@ def test_a_download_that_is_fast_enough_may_take_longer() -> None:
         pieces = fetch_pieces(
             f"http://{host}", FetchLimits(max_bytes=6000, seconds=1, min_bytes_per_second=10)
         )
-        assert sum(len(each.data) for each in pieces) == 6000
+        assert sum(len(chunk.data) for chunk in pieces) == 6000

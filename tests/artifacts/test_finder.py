@@ -50,7 +50,7 @@ def test_a_file_is_what_it_is_called_and_named_ones_come_first(
     named: str, usual: str, found: list[tuple[str, bool]]
 ) -> None:
     hashed = find_artifacts(ASKED, named.split(), usual.split(), no_progress)
-    assert [(each.artifact.name, each.matches) for each in hashed] == found
+    assert [(file.artifact.name, file.matches) for file in hashed] == found
 
 
 @for_each_row("named, code", [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])

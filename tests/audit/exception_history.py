@@ -34,7 +34,7 @@ def eventful() -> AuditHarness:
     org.release("1.0", lifts=frozenset({org.case(revocation).chain[-1].entry.digest}))
 
     org.wait(30 * DAY)  # March
-    before_theft = org.state.ledger.head
+    before_theft = org.state.witness_state.head
     org.release("3.0", by="bob dan")
     org.release("3.1", by="bob dan")
     org.release("3.2", by="alice carol")

@@ -30,7 +30,7 @@ class AuditHarness(OrgWithFindings):
         super().adopt(proposal)
 
     def page(self) -> LogPage:
-        entries = tuple(each.entry.data for each in self.store.entries[self.state.first :])
+        entries = tuple(stored.entry.data for stored in self.store.entries[self.state.first :])
         origin = self.state.policy.log.origin
         return LogPage(origin=origin, start=0, entries=entries, checkpoint=self.checkpoint(), is_last=True)
 

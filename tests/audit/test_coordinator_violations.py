@@ -28,7 +28,7 @@ def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") 
 
 def force_commit(org: AuditHarness, asked: Request) -> None:
     org.force("commit", None, asked)
-    org.force("status", {"head": org.state.ledger.head})
+    org.force("status", {"head": org.state.witness_state.head})
 
 
 def force_request(org: AuditHarness, asked: Request) -> Request:
@@ -80,7 +80,7 @@ def ignore_veto(org: AuditHarness) -> None:
 def ignore_deadline(org: AuditHarness) -> None:
     org.ask()
     org.now += 4 * DAY
-    org.force("status", {"head": org.state.ledger.head})
+    org.force("status", {"head": org.state.witness_state.head})
 
 
 def ignore_successor(org: AuditHarness) -> None:
@@ -197,7 +197,9 @@ def test_a_flood_of_one_breach_hides_no_other() -> None:
 
 def act_at_random(org: AuditHarness, random: Random) -> None:
     who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
-    asked = random.choice([*org.state.open.values()]).request if org.state.open else None
+    asked = (
+        random.choice([*org.state.open_ceremonies.values()]).request if org.state.open_ceremonies else None
+    )
     match random.randrange(20):
         case 0 | 1 | 2 | 3:
             notes = RequestNotes(

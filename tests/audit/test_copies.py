@@ -92,7 +92,7 @@ def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
     texts = {each.content for each in read_transfer_file("pack/log.transfer") if isinstance(each, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
-    assert [each.read_bytes() for each in Path("pack/evidence").iterdir()] == [b"<tests/>"]
+    assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
     answer = run("audit check pack --trust trust.json --json").json
     assert (answer["pack_defects"], answer["releases"]) == ([], 3)
@@ -171,9 +171,9 @@ def test_a_doctored_pack_fails_even_with_checksums_that_fit(
     doctor(pack)
     names = (line[66:] for line in (pack / "SHA256SUMS").read_text().splitlines())
     sums = (
-        f"{sha256((pack / each).read_bytes()).hexdigest()}  {each}\n"
-        for each in names
-        if (pack / each).exists()
+        f"{sha256((pack / name).read_bytes()).hexdigest()}  {name}\n"
+        for name in names
+        if (pack / name).exists()
     )
     (pack / "SHA256SUMS").write_text("".join(sums))
     answer = run("audit check pack --trust trust.json")
@@ -203,7 +203,7 @@ def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all()
     hand_over(released("1.0", "2.0", "3.0"), "later")
     org = released("1.0", "2.0")
     answers = [check(org, f"--against {each}") for each in ("earlier", "later")]
-    assert [(each.exit, "✓ Nothing in" in each.text) for each in answers] == [(0, True), (7, False)]
+    assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
 
 
 def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:
@@ -221,7 +221,7 @@ def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None
 def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
     org, other = released("1.0"), released("2.0")
     framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
-    nodes = org.state.ledger.tree.nodes
+    nodes = org.state.witness_state.tree.nodes
     for smaller in (framed, org.checkpoint()):
         write_transfer_file(
             "proof", [SplitViewProof(smaller=smaller, larger=org.checkpoint(), frontier=nodes, leaves=())]
@@ -253,10 +253,10 @@ def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer(
     asked = org.ask(version="2.0")
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
     lines = [
-        json.loads(each)
-        for each in run(f"audit export --entries --position 4 --log {hand_over(org)}").out.splitlines()
+        json.loads(line)
+        for line in run(f"audit export --entries --position 4 --log {hand_over(org)}").out.splitlines()
     ]
-    assert [(each["position"], each["type"], each["signer"], each["version"]) for each in lines] == [
+    assert [(line["position"], line["type"], line["signer"], line["version"]) for line in lines] == [
         (4, "statement", "carol", "1.0"),
         (5, "commit", None, "1.0"),
         (6, "status", None, None),
@@ -273,8 +273,8 @@ def test_a_log_in_many_pages_is_the_same_log() -> None:
     copy = hand_over(released("1.0"))
     whole = run(f"audit check {copy} --json").json
     pages = [
-        LogPage(origin=page.origin, start=index, entries=(each,), is_last=False)
-        for index, each in enumerate(page.entries)
+        LogPage(origin=page.origin, start=index, entries=(entry,), is_last=False)
+        for index, entry in enumerate(page.entries)
     ]
     write_transfer_file("log", [*released("1.0").attachments.values(), *pages, replace(page, entries=())])
     assert run(f"audit check {copy} --json").json == whole

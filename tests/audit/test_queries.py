@@ -84,8 +84,10 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
 def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
     months = [check(quarter, f"--since 2024-0{each} --until 2024-0{each} --json").json for each in "123"]
     whole = check(quarter, "--json").json
-    assert [each["releases"] for each in months] == [3, 2, 4]
-    assert {name: sum(each["counts"][name] for each in months) for name in whole["counts"]} == whole["counts"]
+    assert [month["releases"] for month in months] == [3, 2, 4]
+    assert {name: sum(month["counts"][name] for month in months) for name in whole["counts"]} == whole[
+        "counts"
+    ]
 
 
 def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
@@ -141,7 +143,7 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
 @for_each_row("who", ["dan", key("dan").id, fingerprint(key("dan"))])
 def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
     rows = ask(quarter, f"signed {who}")
-    assert [(each["release"], each["needed"], each["mark"]) for each in rows] == [
+    assert [(row["release"], row["needed"], row["mark"]) for row in rows] == [
         ("widget@1.2", True, "fact"),
         ("widget@3.0", True, "warning"),
         ("widget@3.1", True, "warning"),
@@ -209,11 +211,11 @@ def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
-    assert [each["says"] for each in table] == [each["says"] for each in rows]
+    assert [each["says"] for each in table] == [row["says"] for row in rows]
     assert all(each.keys() | {"mark"} == row.keys() for each, row in zip(table, rows, strict=True))
     screen = run(line)
     assert screen.out.split()[1] == str(len(rows))
-    assert all(each["says"] in screen.text for each in rows)
+    assert all(row["says"] in screen.text for row in rows)
 
 
 @pytest.mark.slow

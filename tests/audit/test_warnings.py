@@ -17,7 +17,7 @@ from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT
 from tests.harness.table_tests import for_each_row
 
-WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings")
+WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
 NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
 REJECTED = Finding(code="rejected", mark=Severity.WARNING, says="bob rejected it")
 OLDER, NEWER = (
@@ -145,8 +145,8 @@ def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: 
     org.approve(asked, "carol", notes=org.found(SCRIPT, why="I read it"))
     org.look()
     screen = run(f"audit query warnings --log {hand_over(org)}").out
-    starts = [each.strip() for each in screen.splitlines() if each.strip().startswith("»")]
-    assert [each.partition(":")[0] for each in starts] == [
+    starts = [line.strip() for line in screen.splitlines() if line.strip().startswith("»")]
+    assert [start.partition(":")[0] for start in starts] == [
         "» │ alice",
         "» │ carol",
         "» │ shown to alice, script",

@@ -24,7 +24,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
 
         # The second way to a token, for the same ask.
         asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]
-        assert [each.exit for each in asked] == [0, 0], asked
+        assert [result.exit for result in asked] == [0, 0], asked
         assert [(each["requester"], each["by_machine"]) for each in team.record("1.0")["requests"]] == [
             ("alice", "pipelines")
         ]
@@ -42,9 +42,9 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
             team.run(name, "approve widget@1.0 --yes")
         team.publish("widget@1.0")
         assert team.verify("1.0").exit == 0
-        assert [each.name for each in runner.iterdir()] == ["widget-1.0.tar.gz"]
+        assert [path.name for path in runner.iterdir()] == ["widget-1.0.tar.gz"]
         said = (team.machine(OPERATOR) / "coordinator.log").read_text()
-        assert "eyJ" not in said + "".join(each.text for each in (impostor, stranger, *asked))
+        assert "eyJ" not in said + "".join(result.text for result in (impostor, stranger, *asked))
 
 
 @pytest.mark.parametrize(

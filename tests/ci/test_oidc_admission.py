@@ -49,7 +49,7 @@ class Entrance:
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
         served.writer.clock.record_agreement()
         served.writer.run(
-            lambda batch: batch.step.adopt(founding(at=now(), notes=settings.to_json()))
+            lambda batch: batch.step.adopt_policy(founding(at=now(), notes=settings.to_json()))
         ).result()
         self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
@@ -75,12 +75,12 @@ def entrance(tmp_path: Path) -> Iterator[Entrance]:
 
 def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entrance: Entrance) -> None:
     entrance.send(token := entrance.mint())
-    (case,) = entrance.cases()
-    assert (case.request.signer, case.request.on_behalf_of) == ("ci", "rita")
-    assert case.request.artifacts == (subject(),)
-    listed = require_readable(case.notes).evidence
-    found = entrance.host.attachments([each.attachment for each in listed])
-    evidence = {each.name: found[each.attachment].content for each in listed}
+    (ceremony_state,) = entrance.cases()
+    assert (ceremony_state.request.signer, ceremony_state.request.on_behalf_of) == ("ci", "rita")
+    assert ceremony_state.request.artifacts == (subject(),)
+    listed = require_readable(ceremony_state.notes).evidence
+    found = entrance.host.attachments([evidence.attachment for evidence in listed])
+    evidence = {evidence.name: found[evidence.attachment].content for evidence in listed}
     assert evidence == {"junit.xml": REPORT, "job.jwt": token}
 
 
@@ -94,10 +94,10 @@ def test_evidence_may_be_as_large_as_a_persons(entrance: Entrance) -> None:
 def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(entrance: Entrance) -> None:
     with ThreadPoolExecutor(4) as threads:
         list(threads.map(entrance.send, [entrance.mint(jti=each) for each in "aabc"]))
-    (case,) = entrance.cases()
-    entrance.served.approve(case.request)
+    (ceremony_state,) = entrance.cases()
+    entrance.served.approve(ceremony_state.request)
     entrance.send(entrance.mint(jti="d"))
-    assert [each.is_committed for each in entrance.cases()] == [True]
+    assert [ceremony_state.is_committed for ceremony_state in entrance.cases()] == [True]
 
 
 def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
@@ -106,7 +106,7 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
     respelt = token[:-1] + bytes([token[-1] + 1])  # the last four bits of base64 say nothing
     assert [error_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
     entrance.send(entrance.mint(jti="run again"))
-    assert [each.ending for each in entrance.cases()] == ["rejected", None]
+    assert [ceremony_state.ending for ceremony_state in entrance.cases()] == ["rejected", None]
 
 
 @for_each_row(
@@ -125,7 +125,11 @@ def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
     entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
     error = error_of(entrance.send, entrance.mint(**claims), **sent)
-    assert (error.code, error.facts, entrance.served.state.open) == ("job.token", {"cause": cause}, {})
+    assert (error.code, error.facts, entrance.served.state.open_ceremonies) == (
+        "job.token",
+        {"cause": cause},
+        {},
+    )
 
 
 def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
@@ -135,7 +139,7 @@ def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
 
 def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
     header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
-    others = {each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
+    others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"StartForJob"}:
         assert error_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
     assert error_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
@@ -189,7 +193,7 @@ def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entran
 
 def change_policy(entrance: Entrance, **changes: Any) -> None:
     proposal = entrance.served.propose("alice bob", **changes)
-    entrance.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+    entrance.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
 
 
 def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:
@@ -209,7 +213,7 @@ def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entranc
         entrance, notes=replace(require_readable(entrance.served.state.settings), accounts=None).to_json()
     )
     JobResumer(entrance.host, secret("ci")).work()
-    assert not entrance.served.state.open
+    assert not entrance.served.state.open_ceremonies
 
 
 def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -223,4 +227,4 @@ def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: 
         patch.setattr("quorumseal_addons.ci.job_review.fetch_keys", fail)
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
-    assert len(entrance.served.state.open) == 1
+    assert len(entrance.served.state.open_ceremonies) == 1

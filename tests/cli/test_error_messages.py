@@ -25,19 +25,21 @@ def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() ->
         for node in ast.walk(ast.parse(file.read_bytes()))
     )
     calls = (
-        each
-        for each in nodes
-        if isinstance(each, ast.Call) and ast.unparse(each.func) in ("require", "QuorumsealError")
+        node
+        for node in nodes
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("require", "QuorumsealError")
     )
-    codes = {str(code.value) for each in calls if isinstance(code := each.args[-1], ast.Constant)}
-    codes |= {f"ceremony.{each}" for each in EndReason if each is not EndReason.REJECTED}
+    codes = {str(code.value) for call in calls if isinstance(code := call.args[-1], ast.Constant)}
+    codes |= {f"ceremony.{reason}" for reason in EndReason if reason is not EndReason.REJECTED}
     assert len(codes) > 80
     assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
 
 
 def test_each_next_command_exists() -> None:
     commands = [f"{row[3]} " for row in EXPLANATIONS if len(row) > 3]
-    assert [each for each in commands if not each.startswith(tuple(f"{name} " for name in COMMANDS))] == []
+    assert [
+        command for command in commands if not command.startswith(tuple(f"{name} " for name in COMMANDS))
+    ] == []
 
 
 @for_each_row(

@@ -36,13 +36,13 @@ def fields_of(value: Any, path: str = "") -> set[str]:
 
 
 def test_this_version_is_frozen() -> None:
-    assert quorumseal.__version__ in [each.name for each in FROZEN], "see scripts/freeze.py"
+    assert quorumseal.__version__ in [path.name for path in FROZEN], "see scripts/freeze.py"
 
 
 @each_version
 def test_no_private_key_is_frozen(frozen: Path) -> None:
     assert [
-        each for each in frozen.rglob("*") if each.is_file() and b"PRIVATE KEY" in each.read_bytes()
+        path for path in frozen.rglob("*") if path.is_file() and b"PRIVATE KEY" in path.read_bytes()
     ] == []
 
 

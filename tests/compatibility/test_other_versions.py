@@ -19,7 +19,7 @@ from tests.harness.process_org import ProcessOrg
 
 
 def contents_of(directory: Path) -> dict[Path, bytes]:
-    return {each: each.read_bytes() for each in directory.rglob("*") if each.is_file()}
+    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
 @pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "status.json", "trust.json"])

@@ -25,7 +25,7 @@ def names_in_row(label: str) -> list[str]:
 
 
 def source_of(*directories: str) -> str:
-    return "".join(each.read_text("utf-8") for name in directories for each in (ROOT / name).rglob("*.py"))
+    return "".join(path.read_text("utf-8") for name in directories for path in (ROOT / name).rglob("*.py"))
 
 
 def test_the_formats_are_those_of_the_kernel() -> None:
@@ -38,7 +38,12 @@ def test_the_exit_codes_are_all_there_are() -> None:
 
 
 def test_each_promised_error_exists_and_ends_with_its_exit_code() -> None:
-    promised = {code: each for each in ExitCode for code in names_in_row(f"{each:d}") if "…" not in code}
+    promised = {
+        code: exit_code
+        for exit_code in ExitCode
+        for code in names_in_row(f"{exit_code:d}")
+        if "…" not in code
+    }
     source = source_of("quorumseal", "signer_agent")
     assert len(promised) >= 28, "a promise is never taken back"
     assert [code for code in promised if f'"{code}"' not in source] == []
@@ -58,7 +63,7 @@ def test_a_record_has_the_promised_fields() -> None:
 
 def test_the_calls_are_those_of_the_service() -> None:
     methods = wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
-    assert names_in_row("calls") == [each.name for each in methods]
+    assert names_in_row("calls") == [method.name for method in methods]
 
 
 def test_the_function_takes_returns_and_raises_what_is_promised() -> None:

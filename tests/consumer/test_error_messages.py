@@ -20,14 +20,14 @@ def errors_in_source() -> Iterator[tuple[str, set[str]]]:
     directories = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
     for file in (
         PACKAGE / "error.py",
-        *(each for directory in directories for each in directory.rglob("*.py")),
+        *(path for directory in directories for path in directory.rglob("*.py")),
     ):
         for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "ledger.py" else ():
             if not isinstance(node, ast.Call):
                 continue
             position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])
             if position is not None and isinstance(code := node.args[position], ast.Constant):
-                yield str(code.value), {each.arg for each in node.keywords if each.arg}
+                yield str(code.value), {keyword.arg for keyword in node.keywords if keyword.arg}
 
 
 def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:

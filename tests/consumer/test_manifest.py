@@ -17,7 +17,7 @@ from tests.harness.table_tests import for_each_row
 
 
 def write_list(downloads: ConsumerDir, *entries: dict[str, str], name: str = "list.json") -> str:
-    downloads.put(name, json.dumps({"artifacts": [{"type": "file", **each} for each in entries]}).encode())
+    downloads.put(name, json.dumps({"artifacts": [{"type": "file", **entry} for entry in entries]}).encode())
     return f"--manifest {name}"
 
 
@@ -38,7 +38,7 @@ def release_parts(downloads: ConsumerDir, count: int) -> list[dict[str, str]]:
 
 @for_each_row("bundle", [{}, {"signature": "gadget@2.0.quorumseal.json"}])
 def test_a_wrong_file_condemns_no_other(downloads: ConsumerDir, bundle: dict[str, str]) -> None:
-    parts = [each | bundle for each in release_parts(downloads, 4)]
+    parts = [part | bundle for part in release_parts(downloads, 4)]
     downloads.put("part-2", b"part-1")
     options = write_list(downloads, {"path": "widget.tar.gz"}, *parts)
     assert codes(downloads, options) == (3, [None, None, None, "artifact.other", None])
@@ -114,7 +114,11 @@ def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Consum
     assert downloads.verify(f"{options} --junit report.xml").exit == 3
     suite = ElementTree.parse(downloads.directory / "report.xml").getroot()  # noqa: S314 - we wrote it
     assert (suite.get("tests"), suite.get("failures")) == ("3", "2")
-    assert [[each.get("type") for each in case] for case in suite] == [[], ["usage.file"], ["artifact.other"]]
+    assert [[element.get("type") for element in case] for case in suite] == [
+        [],
+        ["usage.file"],
+        ["artifact.other"],
+    ]
 
 
 def test_a_long_list_is_cut_short_and_counted(downloads: ConsumerDir) -> None:

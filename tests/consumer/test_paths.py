@@ -26,7 +26,7 @@ def test_a_directory_is_all_files_below_it_and_its_bundle_lies_beside_it(
     with_directory: ConsumerDir, path: str
 ) -> None:
     files = with_directory.verify(f"{path} --json").json["files"]
-    assert [each["path"] for each in files] == ["docs/guide.txt", "widget.tar.gz"]
+    assert [file["path"] for file in files] == ["docs/guide.txt", "widget.tar.gz"]
 
 
 def test_a_directory_has_neither_less_nor_more_than_the_release(with_directory: ConsumerDir) -> None:

@@ -17,7 +17,7 @@ def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
     """Return exit code and error; after an error, nothing has changed."""
 
     def files() -> dict[str, bytes]:
-        return {each.name: each.read_bytes() for each in downloads.directory.iterdir()}
+        return {path.name: path.read_bytes() for path in downloads.directory.iterdir()}
 
     downloads.put("offered.json", status)
     before, ran = files(), downloads.run("trust update --status offered.json --json")

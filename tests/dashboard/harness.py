@@ -30,7 +30,7 @@ from tests.harness.org_with_findings import BUILT, OrgWithFindings
 FOUNDED = datetime(2024, 1, 29, 9, tzinfo=UTC)
 SCRIPT = Finding(
     code="install-script",
-    mark=Severity.ALARM,
+    mark=Severity.CRITICAL,
     says="A new script runs at installation",
     quotes=('package.json "postinstall": "node scripts/setup.js"',),
 )

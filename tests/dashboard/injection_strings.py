@@ -27,15 +27,16 @@ HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
 def org_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
     org, all_of_them = OrgWithFindings(at=FOUNDED), "\n".join(texts)
     files = tuple(
-        subject(f"{number}{each}".replace("/", "")[:100], b"%d" % number)
-        for number, each in enumerate(texts[:8])
+        subject(f"{number}{text}".replace("/", "")[:100], b"%d" % number)
+        for number, text in enumerate(texts[:8])
     )
     evidence = (Evidence(name="tests.xml", attachment=org.attach(all_of_them)),)
     notes = org.because(all_of_them, evidence=evidence)
     asked = org.draft(action="break-glass", artifacts=files, notes=notes)
     org.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
     found = (
-        Finding(code=f"c{n}", mark=Severity.ALARM, says=each, quotes=(each,)) for n, each in enumerate(texts)
+        Finding(code=f"c{n}", mark=Severity.CRITICAL, says=text, quotes=(text,))
+        for n, text in enumerate(texts)
     )
     org.approve(asked, notes=org.found(*found, why=all_of_them))
     org.wait(org.settings.veto_window)

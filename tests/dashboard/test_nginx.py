@@ -87,7 +87,7 @@ def test_only_who_has_signed_in_reads_pages_also_by_way_of_the_phones_path(
 ) -> None:
     text, stop = EXAMPLE.read_text().replace("/run/quorumseal/", f"{tmp_path}/"), threading.Event()
     settings = tmp_path / "coordinator.toml"
-    settings.write_text("\n".join(each[1:] for each in text.splitlines() if each.startswith("#   ")))
+    settings.write_text("\n".join(line[1:] for line in text.splitlines() if line.startswith("#   ")))
     with GrpcOrg(database_url) as served, nginx(tmp_path, text) as address:
         served.approve(served.ask())
         served.witness()

@@ -126,7 +126,7 @@ def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> 
 def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:
     def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
         with showing(org_that_says(texts), behind_sign_in=True) as pages:
-            html = "".join(pages.get(each).html for each in HOSTILE_PATHS)
+            html = "".join(pages.get(path).html for path in HOSTILE_PATHS)
         return re.findall(r"<[^>]*>", html), html
 
     tags, html = elements(HOSTILE)
@@ -147,7 +147,7 @@ def test_a_long_text_is_cut_and_says_so() -> None:
 
 @pytest.mark.slow
 def test_every_link_leads_somewhere_of_ours_and_no_page_tells_of_the_server(month: DashboardHarness) -> None:
-    html = "".join(month.get(each).html for each in PATHS)
+    html = "".join(month.get(path).html for path in PATHS)
     for link in set(re.findall(r'(?:href|src|action)="([^"#][^"]*)"', html)):
         assert month.get(link).status == 200, link
     assert not re.search(rf"`|⟨|<style|style=|<script>|{re.escape(str(Path.cwd()))}", html)

@@ -35,12 +35,12 @@ def judge(program: str, *words: str | Path) -> str:
 
 @pytest.mark.slow
 def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
-    units = [each for each in (DEPLOY / "systemd").iterdir() if each.suffix in (".service", ".timer")]
+    units = [path for path in (DEPLOY / "systemd").iterdir() if path.suffix in (".service", ".timer")]
     for unit in units:  # it looks whether the program is there
         (tmp_path / unit.name).write_text(
             unit.read_text().replace("/opt/quorumseal/bin/quorumseal", "/bin/true")
         )
-    assert judge("systemd-analyze", "verify", "--man=no", *(tmp_path / each.name for each in units)) == ""
+    assert judge("systemd-analyze", "verify", "--man=no", *(tmp_path / path.name for path in units)) == ""
 
 
 @pytest.mark.slow
@@ -61,7 +61,7 @@ def test_units_and_alerts_name_commands_that_exist() -> None:
 def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
     """``test_manuals`` holds the manual to the program."""
     json.loads((DEPLOY / "monitoring" / "grafana.json").read_text())
-    text = "".join(each.read_text() for each in (DEPLOY / "monitoring").iterdir())
+    text = "".join(path.read_text() for path in (DEPLOY / "monitoring").iterdir())
     read = {re.sub("_(count|bucket)$", "", each) for each in re.findall(r"quorumseal_\w+", text)}
     assert read
     assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs" / "manuals" / "operator.md").read_text()))
@@ -105,6 +105,6 @@ def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
         settings.write_text(f'{listening}metrics = "{probe}"\n')
         team.serve(pod)
     path = POD["containers"][0]["readinessProbe"]["httpGet"]["path"]
-    assert [status_of(each, path) for each in probes.values()] == [200, 503]
+    assert [status_of(probe, path) for probe in probes.values()] == [200, 503]
     team.stop("first")
     eventually(lambda: status_of(probes["second"], path) == 200)

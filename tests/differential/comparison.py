@@ -33,7 +33,7 @@ class VerifierResults(Frozen):
 def judge_in_python(case: Json) -> Json:
     """Answer as the Go judge does.  Any exception but an error is a defect, and passes through."""
     files = (ArtifactFile(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
-    question = VerificationInput(
+    inputs = VerificationInput(
         files=tuple(files),
         product=case["product"] or None,
         version=case["version"] or None,
@@ -44,9 +44,7 @@ def judge_in_python(case: Json) -> Json:
         trust = replace(read_trust(b64decode(case["trust"])), status_url=None)  # offline
         statuses = [_open_status(b64decode(each), trust) for each in case["statuses"]]
         status = merge_statuses(statuses) if statuses else None
-        verify(
-            b64decode(case["bundle"]), trust, question, status=status, at=datetime.fromisoformat(case["at"])
-        )
+        verify(b64decode(case["bundle"]), trust, inputs, status=status, at=datetime.fromisoformat(case["at"]))
     except QuorumsealError as error:
         return {"exit": int(exit_code_of(error.code)), "code": error.code}
     return {"exit": 0, "code": ""}
@@ -66,13 +64,15 @@ def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[V
 
 
 def describe(judgements: list[VerifierResults]) -> str:
-    answers = Counter(each.python["code"] or "verified" for each in judgements)
-    unlike = [each for each in judgements if each.python != each.go]
+    answers = Counter(verifier_results.python["code"] or "verified" for verifier_results in judgements)
+    unlike = [
+        verifier_results for verifier_results in judgements if verifier_results.python != verifier_results.go
+    ]
     kinds: dict[str, list[int]] = {}
     for each in unlike:
         kind = f"{each.python['code'] or 'verified'} in Python, {each.go['code'] or 'verified'} in Go"
         kinds.setdefault(kind, []).append(each.seed)
-    exits = sum(each.python["exit"] != each.go["exit"] for each in unlike)
+    exits = sum(verifier_results.python["exit"] != verifier_results.go["exit"] for verifier_results in unlike)
     return "\n".join(
         (
             f"{len(judgements):,} mutants: {exits} differ in exit code, {len(unlike) - exits} in code alone",

@@ -22,9 +22,9 @@ _ROOT: Final[Json] = ROOT.to_json()
 _POLICY: Final[Json] = POLICY.to_json()
 _TRUST: Final[Json] = example_org.FIRST.trust().to_json()
 _REQUEST: Final[Json] = request("rita", POLICY, START, artifacts=ARTIFACTS).to_json()
-_NOTHING: Final = [each.to_json() for each in NOTHING]
+_NOTHING: Final = [subject.to_json() for subject in NOTHING]
 _GOVERNORS: Final = ["alice/root", "bob/root"]
-_HASHES: Final = [each.digest.sha256.hex() for each in ARTIFACTS]
+_HASHES: Final = [subject.digest.sha256.hex() for subject in ARTIFACTS]
 
 
 class Forger:
@@ -222,7 +222,7 @@ class Forger:
         return entry
 
     def _prove(self) -> list[Json]:
-        cosigned = [(each, instant_text(self._now)) for each in self._witnesses]
+        cosigned = [(witness, instant_text(self._now)) for witness in self._witnesses]
         return prove_last(self._leaves, cosigned, self._meddle, self._pen_of)
 
     def _file(self, name: str, fields: Json) -> str:

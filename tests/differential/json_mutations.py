@@ -147,7 +147,7 @@ def _change_list(items: list[Any], others: list[Any], chance: Random) -> list[An
 
 def _change_fields(fields: Json, kin: FieldValuePool, chance: Random) -> Json:
     name = chance.choice([*fields] or ["notes"])
-    without = {each: fields[each] for each in fields if each != name}
+    without = {field: fields[field] for field in fields if field != name}
     optional = chance.choice(_OPTIONAL.split())
     return chance.choice(
         (
@@ -165,7 +165,10 @@ def _any_object(chance: Random) -> Json:
     deep: Any = chance.choice((*_OTHER_TYPES, *_LARGE_NUMBERS, *_CHARACTERS))
     for _ in range(chance.choice((0, chance.randint(26, 32)))):
         deep = chance.choice(([deep], {"": deep}))
-    names = [*chance.sample([each for each in _CHARACTERS if each.isascii()], 5), chance.choice(_CHARACTERS)]
+    names = [
+        *chance.sample([character for character in _CHARACTERS if character.isascii()], 5),
+        chance.choice(_CHARACTERS),
+    ]
     return {"deep": deep, **{name: chance.choice(_CHARACTERS) for name in names}}
 
 

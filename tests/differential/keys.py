@@ -118,7 +118,7 @@ class _OddKey:
             "listing",
             usual,
             bare,
-            *(usual | {"public": each} for each in publics),
+            *(usual | {"public": public} for public in publics),
             *(usual | {"application": each} for each in ("", "ssh:")),
             *(usual | {"scheme": each} for each in ("ml-dsa-65", self._chance.choice([*_ASPECTS]))),
         )

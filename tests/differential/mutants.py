@@ -135,7 +135,7 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
         case "story":
             return _insert(part, chance.choices([*_STEPS, *["status"] * 4], k=chance.randint(1, 4)), chance)
         case "cast":
-            more = [chance.choice(("", "", "-")) + each for each in chance.choices(_SIGNERS, k=2)]
+            more = [chance.choice(("", "", "-")) + choice for choice in chance.choices(_SIGNERS, k=2)]
             by = chance.choice((part[0], part[0], chance.choice(_SIGNERS)))
             kept = [each for each in part[1:] if chance.random() < 0.8]
             return [by, *_insert(kept, more[: chance.randint(0, 2)], chance)]

@@ -31,17 +31,23 @@ def test_both_verifiers_agree_on_mutants(
     judgements = compare(range(half, count(800, deep=100_000), 2), judge_in_go)
     print(describe(judgements))  # noqa: T201 - the figures, which -rP shows
 
-    assert [each for each in judgements if each.python["exit"] != each.go["exit"]] == []
+    assert [
+        verifier_results
+        for verifier_results in judgements
+        if verifier_results.python["exit"] != verifier_results.go["exit"]
+    ] == []
     unlike = [
-        (each.seed, each.python["code"], each.go["code"]) for each in judgements if each.python != each.go
+        (verifier_results.seed, verifier_results.python["code"], verifier_results.go["code"])
+        for verifier_results in judgements
+        if verifier_results.python != verifier_results.go
     ]
     assert [
         each for each in unlike if not all(code.startswith(FAULTS_OF_DOCUMENTS) for code in each[1:])
     ] == []
 
     # Agreement is cheap where all mutants fail in one way.
-    answers = Counter(each.python["code"] for each in judgements)
+    answers = Counter(verifier_results.python["code"] for verifier_results in judgements)
     assert answers[""] > len(judgements) * 0.15
     assert max(answers.values()) < len(judgements) * 0.35
     assert len(answers) >= count(30, deep=38), "38 are all: the codes of a verifier, and none"
-    assert {place for each in judgements for place in each.places} == PLACES.keys()
+    assert {place for verifier_results in judgements for place in verifier_results.places} == PLACES.keys()

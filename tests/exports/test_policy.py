@@ -37,19 +37,21 @@ def test_the_groups_are_filled_exactly_where_the_quorum_is() -> None:
     quorum = need("x", 2), need("z"), need("y"), need("w")
     signers = tuple(signer(name, held) for name, held in roles.items())
     groups = demand(signers=signers, rules=(rule("release", quorum, "x"),)).groups
-    assert [each.roles for each in groups][4:] == [
+    assert [group.roles for group in groups][4:] == [
         "x and y together",
         "z and y together",
         "x, z and y together",
     ]
-    for approving in (set(each) for size in range(len(roles) + 1) for each in combinations(roles, size)):
+    for approving in (
+        set(combination) for size in range(len(roles) + 1) for combination in combinations(roles, size)
+    ):
         is_met = len(fill_seats(quorum, {name: names(roles[name]) for name in approving})) == 5
-        assert all(len(approving & set(each.people)) >= each.count for each in groups) == is_met
+        assert all(len(approving & set(group.people)) >= group.count for group in groups) == is_met
 
 
 def test_neither_a_blocked_key_nor_a_machine_that_may_ask_is_counted() -> None:
     found = demand("alice dan", signers=(*PLAIN, signer("robot", "security", machine=True)))
-    assert [each.people for each in found.groups] == [("bob",), ("carol", "dan")]
+    assert [group.people for group in found.groups] == [("bob",), ("carol", "dan")]
     assert len(found.keys["dan"]) == 1
 
 

@@ -50,7 +50,7 @@ def fuzz_go(name: str, seconds: float, directory: Path) -> str:
 
 
 def main() -> int:
-    names = [*NAMES, *(f"go-{each}" for each in GO_TARGETS)]
+    names = [*NAMES, *(f"go-{target}" for target in GO_TARGETS)]
     parser = ArgumentParser("scripts/fuzz", description=__doc__, epilog=f"Targets: {', '.join(names)}.")
     parser.add_argument("targets", nargs="*", default=names, metavar="TARGET", help="all, unless named")
     parser.add_argument("--seconds", type=float, default=5, help="for each target; 5 unless said")

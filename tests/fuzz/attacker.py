@@ -86,8 +86,8 @@ class Attacker:
     def _envelope(self, payload: bytes, labels: list[bytes]) -> bytes:
         message = b"DSSEv1 %d %b %d %b" % (len(_TYPE), _TYPE, len(payload), payload)
         signatures = sorted(
-            b'{"keyid":"%b","sig":"%b"}' % (_digest(_public(each)), b64encode(self._sign(each, message)))
-            for each in labels
+            b'{"keyid":"%b","sig":"%b"}' % (_digest(_public(label)), b64encode(self._sign(label, message)))
+            for label in labels
         )
         parts = b64encode(payload), _TYPE, b",".join(signatures)
         return b'{"payload":"%b","payloadType":"%b","signatures":[%b]}' % parts
@@ -97,10 +97,10 @@ class Attacker:
         root = sha256(b"\1" + sha256(b"\0" + entry).digest() + bytes(32)).digest()
         text = b"%b\n2\n%b\n" % (_ORIGIN, b64encode(root))
         note = text + b"\n" + self._note_line(_ORIGIN, b"log", b"\1", b"", text)
-        for each in witnesses:
+        for witness in witnesses:
             message = b"cosignature/v1\ntime %d\n%b" % (seconds, text)
-            name = b"acme.example/%b" % each
-            note += self._note_line(name, each + b"/witness", b"\4", seconds.to_bytes(8), message)
+            name = b"acme.example/%b" % witness
+            note += self._note_line(name, witness + b"/witness", b"\4", seconds.to_bytes(8), message)
         return b'[{"checkpoint":"%b","inclusion":["%b"],"index":0}]' % (
             note.replace(b"\n", rb"\n"),
             b"0" * 64,

@@ -37,7 +37,7 @@ def change_values(data: bytes, chance: Random) -> bytes:
     if not (found := list(pattern.finditer(data))):
         return data
     old, other = chance.choice(found), chance.choice(found)[0]
-    alike = chance.choice([each[0] for each in found if each[0][:2] == old[0][:2]])
+    alike = chance.choice([match[0] for match in found if match[0][:2] == old[0][:2]])
     if pattern is _MEMBER:
         new = chance.choice((b"", other + old[0], alike))
     else:

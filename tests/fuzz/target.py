@@ -113,7 +113,7 @@ def read_corpus(name: str) -> list[bytes]:
     if not (path := CORPUS / f"{name}.tar.gz").exists():
         return []
     with tarfile.open(path) as archive:
-        return [file.read() for each in archive if (file := archive.extractfile(each))]
+        return [file.read() for info in archive if (file := archive.extractfile(info))]
 
 
 def write_corpus(name: str, inputs: Iterable[bytes]) -> None:

@@ -34,7 +34,7 @@ def test_a_reader_accepts_its_seeds_and_survives_its_corpus(name: str) -> None:
 
 
 def test_each_target_has_a_corpus() -> None:
-    assert {each.name for each in CORPUS.iterdir()} == {f"{name}.tar.gz" for name in NAMES}
+    assert {path.name for path in CORPUS.iterdir()} == {f"{name}.tar.gz" for name in NAMES}
     assert all(map(read_corpus, NAMES))
 
 

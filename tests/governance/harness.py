@@ -11,7 +11,7 @@ from quorumseal.governance.bootstrap import draft_founding
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.errors import PolicyError
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_context import PolicyContext, recall
+from quorumseal.governance.policy_context import PolicyContext, load_policy_context
 from quorumseal.kernel.documents import write_payload
 from quorumseal.rules.proposals import Enrollment, Proposal, sign_proposal
 from tests.harness.documents import START
@@ -98,11 +98,11 @@ class OrgFromPolicyFile(InMemoryOrg):
     @property
     def memory(self) -> PolicyContext:
         """What a signer with a new laptop knows, who has only the witnesses' evidence of earlier times."""
-        return recall(self.state, self.store, lambda _: 0)
+        return load_policy_context(self.state, self.store, lambda _: 0)
 
     def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
-        plan = plan_of(self.state.root, self.state.policy)
-        return draft_change(plan, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
+        config = plan_of(self.state.root, self.state.policy)
+        return draft_change(config, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
 
     def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:
         for label in by.split():

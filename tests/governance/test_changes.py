@@ -24,7 +24,7 @@ def holds(proposal: Proposal, name: str, labels: str) -> bool:
 
 
 def revoked(proposal: Proposal) -> set[str]:
-    return {each.id for each in proposal.policy.revoked_keys}
+    return {revoked_key.id for revoked_key in proposal.policy.revoked_keys}
 
 
 def test_without_wishes_nothing_changes() -> None:
@@ -40,14 +40,14 @@ def test_a_newcomer_is_listed_with_the_keys_of_the_enrollment_and_witnesses() ->
     added = org.wish(
         enrollment("eve"), enrollment("zed"), add={"eve": names("security"), "bob": names("managers")}
     )
-    roles = {each.name: each.roles for each in added.policy.signers}
+    roles = {signer.name: signer.roles for signer in added.policy.signers}
     assert holds(added, "eve", "eve eve/witness")
     assert (roles["eve"], roles["bob"]) == (
         names("security everyone"),
         names("engineering managers everyone"),
     )
     assert "zed" not in roles
-    assert "acme/eve" in {each.name for each in added.policy.log.witnesses}
+    assert "acme/eve" in {witness.name for witness in added.policy.log.witnesses}
     machine = org.wish(enrollment("eve"), add={"eve": names("security")}, as_machines=True)
     assert "eve" not in machine.policy.persons
 
@@ -101,16 +101,16 @@ def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
     assert holds(gone, "carol", "")
     assert (revoked(gone), len(gone.policy.log.witnesses)) == (set(), 1)
     assert gone.root is not None
-    assert [each.name for each in gone.root.signers] == ["alice", "bob"]
+    assert [signer.name for signer in gone.root.signers] == ["alice", "bob"]
     org.grant(remove=names("carol"))
     assert revoked(org.wish(revoke=names("carol"))) == key_ids("carol carol/witness")
 
 
 def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrollment() -> None:
     org = OrgFromPolicyFile()
-    plan = replace(plan_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
+    config = replace(plan_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
     enrolled = [enrollment("dan/2", voucher="dan"), enrollment("pat")]
-    bare = draft_change(plan, PolicyEditOptions(), enrolled, org.memory, at=org.now)
+    bare = draft_change(config, PolicyEditOptions(), enrolled, org.memory, at=org.now)
     assert holds(bare, "dan", "")
     assert holds(bare, "pat", "")
 
@@ -193,17 +193,17 @@ def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_be
     org = OrgFromPolicyFile()
     org.block("carol", "dan")  # nobody seconds it
     org.release("1.0")
-    first = org.state.ledger.head
+    first = org.state.witness_state.head
     org.wait(8 * DAY)
     org.release("1.1")
     org.block("carol", "alice bob")
     org.wait(30 * DAY)
 
     def good_until(**wishes: Any) -> set[str]:
-        return {each.good_until for each in org.wish(**wishes).policy.revoked_keys}
+        return {revoked_key.good_until for revoked_key in org.wish(**wishes).policy.revoked_keys}
 
     assert good_until() == {first}
-    assert good_until(since=org.now) == {org.state.ledger.head}
+    assert good_until(since=org.now) == {org.state.witness_state.head}
     org.grant()
     assert good_until(revoke=names("carol"), since=org.now) == {first}, "it never covers more again"
     assert good_until(revoke=names("carol"), since=org.now - 99 * DAY) == {FIRST_HEAD}

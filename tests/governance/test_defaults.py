@@ -5,7 +5,7 @@ from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import read_founders, rehearse_founding, suggest_policy_file
 from quorumseal.governance.formatting import quorum_text
-from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.policy_warnings import advise, cost_of_lost_key
 from quorumseal.kernel.policy import Policy, Root
@@ -22,7 +22,7 @@ def suggested(roles: str) -> str:
 
 
 def founded(file: str) -> tuple[Root, Policy]:
-    return rehearse_founding(read_plan(file), at=START)
+    return rehearse_founding(read_policy_config(file), at=START)
 
 
 @pytest.mark.parametrize(
@@ -113,8 +113,8 @@ def test_advice_names_what_a_policy_is_short_of(old: str, new: str, says: str) -
 
 
 def test_a_policy_is_described_whole() -> None:
-    plan = read_plan(FILE)
-    root, policy = rehearse_founding(replace(plan, settings=replace(plan.settings, drill=True)), at=START)
+    config = read_policy_config(FILE)
+    root, policy = rehearse_founding(replace(config, settings=replace(config.settings, drill=True)), at=START)
     others = "pat (no role; 0 keys), rita (managers)"
     both = "1 of engineering and 1 of security"
     assert describe(root, policy, with_keys=False) == [

@@ -19,8 +19,8 @@ def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> No
         ]
         if can_be_filled(rule, signers):
             needed = [
-                each.name
-                for each in signers
-                if not can_be_filled(rule, [other for other in signers if other != each])
+                signer.name
+                for signer in signers
+                if not can_be_filled(rule, [other for other in signers if other != signer])
             ]
             assert indispensable(rule, signers) == needed, team

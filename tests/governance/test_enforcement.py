@@ -10,7 +10,7 @@ from quorumseal.governance.bootstrap import read_founders, rehearse_founding
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.proposal_checks import MAX_POLICY_LIFE, check_change, check_founding
 from quorumseal.kernel.signers import MAX_SIGNERS
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy
@@ -33,8 +33,10 @@ def test_no_change_is_drafted_while_the_current_settings_are_unreadable() -> Non
     """The draft would silently drop the settings that this version does not know."""
     org = OrgFromPolicyFile()
     org.change_by_newer_version()
-    plan = read_plan(FILE)
-    assert answer(draft_change, plan, PolicyEditOptions(), (), org.memory, at=org.now) == "policy.unreadable"
+    config = read_policy_config(FILE)
+    assert (
+        answer(draft_change, config, PolicyEditOptions(), (), org.memory, at=org.now) == "policy.unreadable"
+    )
 
 
 def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
@@ -76,8 +78,8 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     ],
 )
 def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:
-    plan = read_plan(FILE.replace(old, new))
-    assert says in error_of(lambda: rehearse_founding(plan, at=START))
+    config = read_policy_config(FILE.replace(old, new))
+    assert says in error_of(lambda: rehearse_founding(config, at=START))
 
 
 def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:

@@ -5,8 +5,8 @@ import pytest
 
 from quorumseal.governance.key_share_holders import check_needed
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.policy_summary import describe
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
 from tests.harness.documents import names
@@ -27,14 +27,16 @@ def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
     was, now = first_proposal(old), first_proposal(new)
     assert was.root is not None
     found = compare_policies(was.root, was.policy, was.root, now.policy)
-    return [(each.about, each.text, each.weakens) for each in found]
+    return [(change.about, change.text, change.weakens) for change in found]
 
 
 def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
     more = WITH + 'pat = "7"\n[accounts."git.acme.example:8443"]\nrita = "7"\n'
-    plan = read_plan(more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"'))
-    assert read_plan(write_plan(plan)) == plan
-    assert len(plan.settings.accounts or ()) == 3
+    config = read_policy_config(
+        more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"')
+    )
+    assert read_policy_config(write_policy_config(config)) == config
+    assert len(config.settings.accounts or ()) == 3
 
 
 def test_founders_read_the_job_and_the_accounts() -> None:

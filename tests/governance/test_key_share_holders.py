@@ -35,8 +35,8 @@ def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int =
 def checked(
     org: OrgFromPolicyFile, *enrollments: Enrollment, listed: Any = LISTED, **wishes: Any
 ) -> Proposal:
-    plan = replace(plan_of(org.state.root, org.state.policy), release_keys=listed)
-    proposal = draft_change(plan, PolicyEditOptions(**wishes), enrollments, org.memory, at=org.now)
+    config = replace(plan_of(org.state.root, org.state.policy), release_keys=listed)
+    proposal = draft_change(config, PolicyEditOptions(**wishes), enrollments, org.memory, at=org.now)
     check_change(proposal, org.memory, at=org.now)
     return proposal
 
@@ -112,7 +112,7 @@ def test_people_hear_what_other_holders_mean(holding: str, needed: int, remove: 
 def test_a_holders_new_agent_weakens_the_policy() -> None:
     org, _ = sharing()
     differences = reviewed(org, enrollment("rita/2", voucher="rita")).differences
-    assert [each.weakens for each in differences if each.about == "holders"] == [True]
+    assert [change.weakens for change in differences if change.about == "holders"] == [True]
 
 
 def test_holders_stay_with_their_key_and_go_with_it() -> None:

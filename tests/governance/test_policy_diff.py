@@ -22,8 +22,8 @@ ROOT: Root = FIRST.root
 
 def lines(old: Policy, new: Policy, root: Root = ROOT) -> list[str]:
     return [
-        f"{'!' if each.weakens else '·'} {each.about}: {each.text}"
-        for each in compare_policies(ROOT, old, root, new)
+        f"{'!' if policy.weakens else '·'} {policy.about}: {policy.text}"
+        for policy in compare_policies(ROOT, old, root, new)
     ]
 
 
@@ -59,10 +59,10 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
 def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bool) -> None:
     other = first_proposal(FILE.replace(lax, strict))
     assert other.root is not None
-    assert any(each.weakens for each in compare_policies(other.root, other.policy, ROOT, POLICY))
+    assert any(policy.weakens for policy in compare_policies(other.root, other.policy, ROOT, POLICY))
     back = compare_policies(ROOT, POLICY, other.root, other.policy)
     assert back
-    assert any(each.weakens for each in back) == is_back_weaker
+    assert any(change.weakens for change in back) == is_back_weaker
 
 
 def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
@@ -183,7 +183,7 @@ def test_a_span_is_said_in_plain_or_in_business_time() -> None:
 
 def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> None:
     newer = replace(POLICY, notes={**(POLICY.notes or {}), "future_setting": True})
-    (difference,) = compare_policies(ROOT, POLICY, ROOT, newer)
-    assert (difference.about, difference.weakens) == ("settings", True)
+    (change,) = compare_policies(ROOT, POLICY, ROOT, newer)
+    assert (change.about, change.weakens) == ("settings", True)
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
     assert {"settings", "deadline"} & dict(describe(ROOT, newer)).keys() == {"settings"}

@@ -6,8 +6,8 @@ import pytest
 from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from tests.governance.harness import FILE, JOINED, error_of, first_proposal
 from tests.harness.documents import START
 
@@ -32,14 +32,14 @@ def test_a_policy_that_is_written_and_read_again_has_the_same_bytes(old: str, ne
     file = FILE.replace(old, new).replace('["pat"]', '["pat", "p.t"]' if "p.t" in new else '["pat"]')
     first = first_proposal(file)
     assert first.root is not None
-    written = write_plan(plan_of(first.root, first.policy))
-    assert draft(read_plan(written), keyring_of(first.policy), DraftBase(), at=START) == first
+    written = write_policy_config(plan_of(first.root, first.policy))
+    assert draft(read_policy_config(written), keyring_of(first.policy), DraftBase(), at=START) == first
     assert "SHA256" not in written
     assert max(map(len, written.splitlines())) <= 80
 
 
 def test_a_date_is_its_first_instant_and_none_is_a_year_from_now() -> None:
-    assert read_plan(f"expires = 2027-06-01\n{FILE}").expires == datetime(2027, 6, 1, tzinfo=UTC)
+    assert read_policy_config(f"expires = 2027-06-01\n{FILE}").expires == datetime(2027, 6, 1, tzinfo=UTC)
     assert first_proposal().policy.expires == datetime(2028, 1, 4, tzinfo=UTC)
 
 
@@ -48,8 +48,8 @@ def test_people_and_machines_are_invited_but_nobody_who_has_no_keys() -> None:
 
 
 def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
-    plan = read_plan(FILE.replace('members = ["alice", "bob", "carol"]\nthreshold = 2', ""))
-    assert (sorted(plan.root), plan.root_threshold) == (["alice", "bob", "carol", "dan", "rita"], 3)
+    config = read_policy_config(FILE.replace('members = ["alice", "bob", "carol"]\nthreshold = 2', ""))
+    assert (sorted(config.root), config.root_threshold) == (["alice", "bob", "carol", "dan", "rita"], 3)
 
 
 @pytest.mark.parametrize(

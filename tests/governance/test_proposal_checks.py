@@ -70,7 +70,7 @@ def test_a_revoked_key_never_counts_for_more_than_before() -> None:
     org = OrgFromPolicyFile()
     org.release()
     org.grant(revoke=names("dan"))
-    honest, head = org.wish(), org.state.ledger.head
+    honest, head = org.wish(), org.state.witness_state.head
     first, second = honest.policy.revoked_keys
     assert first.good_until == FIRST_HEAD != head
 
@@ -141,8 +141,8 @@ def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whol
         replace(new_root, policy_signatures=()),  # another policy beside a root that alice has signed
         org.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
     ]
-    for each in hostile:
-        assert "No member of the root" in error_of(partial(check_sponsored, each, org.memory, at=org.now))
+    for proposal in hostile:
+        assert "No member of the root" in error_of(partial(check_sponsored, proposal, org.memory, at=org.now))
 
 
 def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:

@@ -7,8 +7,8 @@ from quorumseal.frozen import replace
 from quorumseal.governance.formatting import fingerprint
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan, write_release_key
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config, write_release_key
 from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import ReleaseKey
 from tests.governance.harness import OrgFromPolicyFile, error_of
@@ -16,7 +16,7 @@ from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.keys import key, secret
 
-PLAN = write_plan(plan_of(ROOT, POLICY))
+PLAN = write_policy_config(plan_of(ROOT, POLICY))
 
 
 def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:
@@ -25,9 +25,11 @@ def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKe
 
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
-    plan = read_plan(write_plan(plan_of(ROOT, replace(POLICY, release_keys=listing(label)))))
-    check_plan(plan, is_founding=False)
-    assert plan.release_keys == listing(label)
+    config = read_policy_config(
+        write_policy_config(plan_of(ROOT, replace(POLICY, release_keys=listing(label))))
+    )
+    check_plan(config, is_founding=False)
+    assert config.release_keys == listing(label)
 
 
 @pytest.mark.parametrize(
@@ -43,7 +45,7 @@ def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     ids=lambda each: each[-24:],
 )
 def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
-    assert says in error_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False))
+    assert says in error_of(lambda: check_plan(read_policy_config(PLAN + lines), is_founding=False))
 
 
 def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
@@ -57,4 +59,7 @@ def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
     org = OrgFromPolicyFile()
     org.change(release_keys=listing())
     policy = org.wish(revoke=names(fingerprint(key("release")))).policy
-    assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])
+    assert (policy.release_keys, [revoked_key.id for revoked_key in policy.revoked_keys]) == (
+        (),
+        [key("release").id],
+    )

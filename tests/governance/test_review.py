@@ -4,8 +4,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.formatting import code_of, code_of_log, fingerprint
-from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.formatting import (
+    fingerprint,
+    format_log_verification_code,
+    format_verification_code,
+)
+from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_summary import list_keys
 from quorumseal.governance.proposal_checks import check_sponsored
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change
@@ -105,8 +109,8 @@ def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     members: str, by: str, awaited: str
 ) -> None:
     org = OrgFromPolicyFile()
-    plan = read_plan(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
-    proposal = org.signed(draft_change(plan, PolicyEditOptions(), [], org.memory, at=org.now), by)
+    config = read_policy_config(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
+    proposal = org.signed(draft_change(config, PolicyEditOptions(), [], org.memory, at=org.now), by)
     assert awaited_text(proposal, org.state) == awaited
 
 
@@ -117,14 +121,16 @@ def test_nobody_waits_for_a_blocked_key() -> None:
 
 
 def test_the_code_is_the_whole_digest() -> None:
-    assert code_of("sha256:" + "0123456789abcdef" * 4) == " ".join(["0123 4567 89ab cdef"] * 4)
+    assert format_verification_code("sha256:" + "0123456789abcdef" * 4) == " ".join(
+        ["0123 4567 89ab cdef"] * 4
+    )
 
 
 def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
     org = OrgFromPolicyFile()
     forged = org.signed(org.wish(enrollment("bob/false", voucher="bob")), "alice bob/false")
     assert review(org, forged).signed_by == ("alice",)
-    own = tuple(each for each in forged.policy_signatures if each.keyid == key("bob/false").id)
+    own = tuple(signature for signature in forged.policy_signatures if signature.keyid == key("bob/false").id)
     unnamed = replace(forged, policy_signatures=own)
     assert "No member of the root" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
     assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
@@ -133,7 +139,7 @@ def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
 def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
     org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
     org.grant(remove=names("dan"))
-    assert named in [each.text for each in review(org, org.wish(revoke=names("dan"))).differences]
+    assert named in [change.text for change in review(org, org.wish(revoke=names("dan"))).differences]
     org.grant(revoke=names("dan"))
     assert ("revoked", named) in list_keys(org.state.policy, set(), org.memory.owners)
 
@@ -142,6 +148,8 @@ def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() ->
     one, other = OrgFromPolicyFile(), OrgFromPolicyFile()
     one.grant(renew=True)
     other.grant(renew_root=True)
-    sizes, codes = zip(*(code_of_log(each.state).split(": ") for each in (one, other)), strict=True)
+    sizes, codes = zip(
+        *(format_log_verification_code(file.state).split(": ") for file in (one, other)), strict=True
+    )
     assert sizes == (str(one.state.size),) * 2
     assert codes[0] != codes[1]

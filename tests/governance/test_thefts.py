@@ -11,7 +11,7 @@ from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.errors import PolicyError
 from quorumseal.governance.formatting import fingerprint
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_context import recall
+from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
@@ -41,7 +41,7 @@ def review(org: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalRe
 def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
-    head, theft = org.state.ledger.head, org.now + HOUR
+    head, theft = org.state.witness_state.head, org.now + HOUR
     org.wait(DAY)
     org.release("1.1")
     org.grant(ROTATION)
@@ -87,14 +87,17 @@ def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_the
 def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
-    first_head = org.state.ledger.head
+    first_head = org.state.witness_state.head
     org.wait(DAY)
     org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
     org.release("1.1", by="alice carol/2")
     org.wait(DAY)
     org.block("carol", "alice bob")
     revoked = good_until(org, since=org.now)
-    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (first_head, org.state.ledger.head)
+    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (
+        first_head,
+        org.state.witness_state.head,
+    )
 
 
 def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
@@ -154,14 +157,14 @@ def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
     org.approve(asked)
     org.release("1.1")
     org.wait(DAY)
-    assert {*good_until(org, revoke=names("carol"), since=org.now).values()} == {org.state.ledger.head}
+    assert {*good_until(org, revoke=names("carol"), since=org.now).values()} == {org.state.witness_state.head}
 
 
 @pytest.mark.parametrize("backdating_witness", ["", "carol"])
 def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
-    head, theft = org.state.ledger.head, org.now + HOUR
+    head, theft = org.state.witness_state.head, org.now + HOUR
     org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
     org.now += DAY
     org.look("bob")
@@ -179,14 +182,14 @@ def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is
     org.release(witness=witnesses)
     org.wait(DAY)
     head = org.memory.head_before(org.now, key_ids("carol carol/witness"))
-    assert head == (org.state.ledger.head if is_kept else FIRST_HEAD)
+    assert head == (org.state.witness_state.head if is_kept else FIRST_HEAD)
 
 
 def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
     org = OrgFromPolicyFile()
     org.release(witness="dan")
     org.wait(DAY)
-    assert org.memory.head_before(org.now, key_ids("carol")) == org.state.ledger.head
+    assert org.memory.head_before(org.now, key_ids("carol")) == org.state.witness_state.head
     org.grant(revoke=names("dan"))
     assert org.memory.head_before(org.now, key_ids("carol")) == FIRST_HEAD
 
@@ -200,13 +203,13 @@ def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
 def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
     org = OrgFromPolicyFile()
     org.release("1.0")
-    first, between = org.state.ledger.head, org.now + HOUR
+    first, between = org.state.witness_state.head, org.now + HOUR
     org.wait(DAY)
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
     org.adopt(org.signed(new_log))
     org.release("1.1")
     heads = [org.memory.head_before(theft, set()) for theft in (between, org.now + HOUR)]
-    assert heads == [first, org.state.ledger.head]
+    assert heads == [first, org.state.witness_state.head]
 
 
 def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
@@ -214,7 +217,7 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
     org.release(witness="carol")
     size = org.state.size
     org.wait(DAY)
-    online = recall(org.state, org.store, lambda _: size)
+    online = load_policy_context(org.state, org.store, lambda _: size)
     proposal = draft_change(
         plan_of(org.state.root, org.state.policy),
         PolicyEditOptions(revoke=names("carol"), since=org.now),
@@ -222,7 +225,7 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
         online,
         at=org.now,
     )
-    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {org.state.ledger.head}
+    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {org.state.witness_state.head}
     check_since(proposal, online, org.now)
     assert "cannot confirm" in error_of(lambda: check_since(proposal, org.memory, org.now))
 
@@ -242,8 +245,12 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
         return open_sighting(*arguments)
 
     monkeypatch.setattr("quorumseal.governance.commit_times.open_sighting", count_and_open)
-    memory = org.memory
-    assert memory.head_before(theft, set()) == memory.head_before(theft, key_ids("dan")) == memory.heads[3]
+    policy_context = org.memory
+    assert (
+        policy_context.head_before(theft, set())
+        == policy_context.head_before(theft, key_ids("dan"))
+        == policy_context.heads[3]
+    )
     assert len(opened) == 2
 
 
@@ -253,7 +260,7 @@ def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
     proposal = org.wish(unblock=names("carol"))
     check_change(proposal, org.memory, at=org.now)
     said = review_change(org.signed(proposal, "carol"), org.memory, at=org.now)
-    assert {(difference.text, difference.weakens) for difference in said.differences} == {
+    assert {(change.text, change.weakens) for change in said.differences} == {
         (f"unblocked: {text}", True) for text in fingerprints("carol carol/witness")
     }
     assert said.warnings == (

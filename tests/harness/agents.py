@@ -16,7 +16,7 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import advance, begin
+from quorumseal.rules.state import append_entry, start_log
 from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease, Transport
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
@@ -32,11 +32,11 @@ def recent_org(**changes: Any) -> InMemoryOrg:
 
 def branch_of(org: InMemoryOrg) -> InMemoryOrg:
     """Return a second coordinator with the same past and the same key."""
-    other, (first, *rest) = copy(org), (each.entry for each in org.store.entries)
+    other, (first, *rest) = copy(org), (stored.entry for stored in org.store.entries)
     other.store = MemoryStore()
-    other.state = begin(first, other.store, pinned=None, at=org.now)
+    other.state = start_log(first, other.store, pinned=None, at=org.now)
     for entry in rest:
-        other.state = advance(other.state, entry, other.store, at=org.now)
+        other.state = append_entry(other.state, entry, other.store, at=org.now)
     return other
 
 
@@ -64,12 +64,12 @@ class FakeTransport:
         self._count("wait" if wait_seconds else "read")
         state = self.org.state
         logs = [*self._finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
-        origins = [each[0] for each in logs]
+        origins = [log[0] for log in logs]
         number = origins.index(origin) if origin in origins else 0 if origin is None else len(logs) - 1
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
             number, start = number + 1, 0
         origin, first, end, checkpoint = logs[number]
-        entries = [each.entry.data for each in self.org.store.entries[first:end]]
+        entries = [stored.entry.data for stored in self.org.store.entries[first:end]]
         is_end = start + self.page_entries >= len(entries)
         page = LogPage(
             origin=origin,
@@ -84,15 +84,15 @@ class FakeTransport:
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._count("submit")
         self.take(envelope)
-        self.attachments |= {each.digest: each for each in attachments}
+        self.attachments |= {attachment.digest: attachment for attachment in attachments}
 
     def cosign(self, note: bytes) -> None:
         self._count("cosign")
         if note.count("\N{EM DASH}".encode()) > 1:
             self.cosigned.append(note)
         self.org.now = max(self.org.now, datetime.now(UTC).replace(microsecond=0))
-        with self.org.step() as step:
-            step.cosign(note)
+        with self.org.step() as state_machine:
+            state_machine.add_cosignature(note)
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         self._count("attachments")
@@ -159,8 +159,8 @@ class AgentFactory:
             home.write_trust(self.org.trust)
         return home
 
-    def open(self, name: str, link: Transport | None = None) -> Agent:
-        return self._stack.enter_context(Agent(self.home(name), link or self.link))
+    def open(self, name: str, transport: Transport | None = None) -> Agent:
+        return self._stack.enter_context(Agent(self.home(name), transport or self.link))
 
     def synced(self, name: str) -> Agent:
         agent = self.open(name)

@@ -122,4 +122,4 @@ class CliOrg:
 
     def signers(self, version: str = "1.0") -> list[str]:
         """Return who decided on the last request."""
-        return [each.decision.signer for each in self.cases(version)[-1].ceremony.decisions]
+        return [decision.decision.signer for decision in self.cases(version)[-1].ceremony.decisions]

@@ -49,7 +49,7 @@ class DatabaseOrg(InMemoryOrg):
         self._started: list[Writer] = []
         self._writers: list[Writer] = []
         self.writer = self.start()
-        if error := self.writer.run(lambda batch: batch.step.adopt(founding(**changes))).exception():
+        if error := self.writer.run(lambda batch: batch.step.adopt_policy(founding(**changes))).exception():
             self.stop()
             raise error
 
@@ -101,7 +101,7 @@ class DatabaseOrg(InMemoryOrg):
             super().look(each)
 
     def adopt(self, proposal: Proposal) -> None:
-        self.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        self.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
         super().adopt(proposal)
 
     def pages(self) -> list[LogPage]:
@@ -113,9 +113,9 @@ class DatabaseOrg(InMemoryOrg):
 
     def check_stored(self) -> None:
         stored = [entry for page in self.pages() for entry in page.entries]
-        assert stored == [each.entry.data for each in self.store.entries]
+        assert stored == [stored.entry.data for stored in self.store.entries]
         assert self.head.checkpoint == self.checkpoint()
-        assert not any(each.failure for each in self._started)
+        assert not any(writer.failure for writer in self._started)
 
 
 class _DeskClock(LogClock):

@@ -70,8 +70,8 @@ class ExampleOrg:
 
     def __init__(self, first: PolicyFixture = FIRST) -> None:
         self.now, self.log, self.trust = START, UncheckedLog(first, START), first.trust()
-        laptops = (each.name.partition("/")[2] for each in first.policy.log.witnesses)
-        self.witnesses = [HonestWitness(each, first.root.digest) for each in laptops]
+        laptops = (witness.name.partition("/")[2] for witness in first.policy.log.witnesses)
+        self.witnesses = [HonestWitness(laptop, first.root.digest) for laptop in laptops]
         self._reader = HonestWitness("coordinator", first.root.digest)
 
     def ask(self, by: str = "rita", action: str = "release", **changes: Any) -> Request:
@@ -106,7 +106,7 @@ class ExampleOrg:
         self.look()
 
     def look(self) -> list[bool]:
-        return [each.look(self.log, self.now) for each in self.witnesses]
+        return [witness.look(self.log, self.now) for witness in self.witnesses]
 
     def outcomes(self) -> tuple[Outcome, ...]:
         assert self._reader.look(self.log.fork(), self.now), self._reader.error

@@ -72,7 +72,7 @@ def _origin() -> socket.socket:
 def _serve() -> None:
     gc.disable()
     commands = import_module("quorumseal.cli.command_table").COMMANDS.values()
-    for module in (*(each.module for each in commands), *_IMPORTED_LATE):
+    for module in (*(command.module for command in commands), *_IMPORTED_LATE):
         with suppress(ModuleNotFoundError):  # it needs an add-on that `scripts/without` took out
             import_module(module)
     gc.freeze()

@@ -26,7 +26,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.notes import KeyBlock, RequestNotes
 from quorumseal.rules.proposals import Enrollment, Proposal
@@ -43,11 +43,11 @@ from tests.harness.in_memory_org import ROLES, founding, proposal_of
 from tests.harness.keys import owner, secret
 
 TLS = make_self_signed([SERVER_NAME])
-METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
+METHODS = [method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
 
 
 def now() -> datetime:
-    return cut_to_milliseconds(datetime.now(UTC))
+    return truncate_to_milliseconds(datetime.now(UTC))
 
 
 def error_of(call: Callable[..., object], *arguments: Any, **named: Any) -> QuorumsealError:
@@ -67,7 +67,7 @@ class GrpcOrg(ExitStack):
         self.callback(self.writer.close)
         if founded:
             self.writer.clock.record_agreement()
-            self.writer.run(lambda batch: batch.step.adopt(founding(at=now()))).result()
+            self.writer.run(lambda batch: batch.step.adopt_policy(founding(at=now()))).result()
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.api = ApiServer(
@@ -152,7 +152,7 @@ class GrpcOrg(ExitStack):
 
     def propose(self, by: str = "alice bob", **changes: Any) -> Proposal:
         state = self.state
-        policy = replace(state.policy, history=state.policy.lineage, seen=state.ledger.head)
+        policy = replace(state.policy, history=state.policy.lineage, seen=state.witness_state.head)
         return proposal_of(replace(policy, **changes), None, by, state)
 
 
@@ -178,6 +178,6 @@ def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Env
     """Return the enrollment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
     labels = {"key": changes.pop("key", label), "agent_key": changes.pop("agent_key", f"{label}/witness")}
     keys = {field: secret(each) for field, each in labels.items() if each} | {"voucher": voucher}
-    fields: dict[str, Any] = {field: Key.of(each.public) for field, each in keys.items()}
+    fields: dict[str, Any] = {field: Key.of(key.public) for field, key in keys.items()}
     payload = write_payload(Enrollment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
-    return join_envelopes(sign_payload(payload, each) for each in keys.values())
+    return join_envelopes(sign_payload(payload, key) for key in keys.values())

@@ -28,10 +28,10 @@ from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import KeyBlock, RequestNotes, require_readable
 from quorumseal.rules.policy_settings import AgentKey, PolicySettings
-from quorumseal.rules.proposals import Proposal, sign_proposal, signed_policy_of
+from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
 from quorumseal.rules.publication import make_bundle, make_status
 from quorumseal.rules.renewal import draft_resumed_request
-from quorumseal.rules.state import LogState, advance, outcomes_of
+from quorumseal.rules.state import LogState, append_entry, outcomes_of
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.documents import (
     DAY,
@@ -124,10 +124,10 @@ class InMemoryOrg:
         self, root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any
     ) -> None:
         self.now, self.store, self.log_key = at, MemoryStore(), "log"
-        step = CoordinatorStateMachine(None, self.store, at=at)
-        step.adopt(founding(root, by, at=at, **changes))
-        assert step.state is not None
-        self.state: LogState = step.state
+        state_machine = CoordinatorStateMachine(None, self.store, at=at)
+        state_machine.adopt_policy(founding(root, by, at=at, **changes))
+        assert state_machine.state is not None
+        self.state: LogState = state_machine.state
         self.trust = TrustFile(
             organisation=root.organisation,
             root=self.state.root.digest,
@@ -142,18 +142,18 @@ class InMemoryOrg:
 
     @contextmanager
     def step(self) -> Iterator[CoordinatorStateMachine]:
-        step = CoordinatorStateMachine(self.state, self.store, at=self.now)
-        yield step
-        self.state = step.state or self.state
+        state_machine = CoordinatorStateMachine(self.state, self.store, at=self.now)
+        yield state_machine
+        self.state = state_machine.state or self.state
 
     def submit(self, envelope: Envelope) -> Statement:
-        with self.step() as step:
-            return step.submit(envelope)
+        with self.step() as state_machine:
+            return state_machine.submit(envelope)
 
     def wait(self, time: timedelta) -> None:
         self.now += time
-        with self.step() as step:
-            step.settle()
+        with self.step() as state_machine:
+            state_machine.process_timers()
 
     def draft(
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
@@ -200,7 +200,7 @@ class InMemoryOrg:
     ) -> Request:
         """Ask, approve, sit out a veto window, and witness; also for the other actions."""
         asked = self.approve(self.ask("rita", action, version, **changes), by)
-        if asked.digest in self.state.open:
+        if asked.digest in self.state.open_ceremonies:
             self.wait(self.settings.veto_window)
         self.look(witness)
         return asked
@@ -228,22 +228,22 @@ class InMemoryOrg:
 
     def look(self, witnesses: str = "alice") -> None:
         for each in witnesses.split():
-            with self.step() as step:
-                step.cosign(self.cosignature(each))
+            with self.step() as state_machine:
+                state_machine.add_cosignature(self.cosignature(each))
 
     def propose(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> Proposal:
         """Return the next policy; one with another origin inherits all outcomes."""
         state = self.state
         policy = replace(
-            state.policy, **{"history": state.policy.lineage, "seen": state.ledger.head, **changes}
+            state.policy, **{"history": state.policy.lineage, "seen": state.witness_state.head, **changes}
         )
         proposal = proposal_of(policy, root and replace(root, previous=state.root.digest), by, state)
         is_new_log = policy.log.origin != state.policy.log.origin
         return replace(proposal, inherited=outcomes_of(state, self.store)) if is_new_log else proposal
 
     def adopt(self, proposal: Proposal) -> None:
-        with self.step() as step:
-            step.adopt(proposal)
+        with self.step() as state_machine:
+            state_machine.adopt_policy(proposal)
 
     def change(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> None:
         self.adopt(self.propose(by, root, **changes))
@@ -252,10 +252,10 @@ class InMemoryOrg:
         """Log a policy without the coordinator's own checks. By default, it has one unknown setting."""
         changes = changes or {"notes": {**(self.state.policy.notes or {}), "future_setting": True}}
         proposal = self.propose(**changes)
-        body = PolicyEntryBody(signed=signed_policy_of(proposal, self.state), inherited=()).to_json()
+        body = PolicyEntryBody(signed=build_signed_policy(proposal, self.state), inherited=()).to_json()
         entry = Entry(type=EntryType.POLICY, at=self.now, policy=proposal.policy.digest, body=body)
-        self.state = advance(self.state, entry, self.store, at=self.now)
-        self.force("status", {"head": self.state.ledger.head})
+        self.state = append_entry(self.state, entry, self.store, at=self.now)
+        self.force("status", {"head": self.state.witness_state.head})
 
     def force_request(
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
@@ -269,12 +269,15 @@ class InMemoryOrg:
     def force(self, kind: str, body: Any = None, asked: Request | None = None) -> Entry:
         """Write what no honest coordinator would, if witnesses take it."""
         name = asked.digest if asked else None
-        case = None if kind == "note" else self.state.open.get(name or "")
-        previous, policy = case.ceremony.last_entry if case else None, self.state.policy.digest
+        ceremony_state = None if kind == "note" else self.state.open_ceremonies.get(name or "")
+        previous, policy = (
+            ceremony_state.ceremony.last_entry if ceremony_state else None,
+            self.state.policy.digest,
+        )
         entry = Entry(
             type=EntryType(kind), at=self.now, policy=policy, ceremony=name, previous=previous, body=body
         )
-        self.state = advance(self.state, entry, self.store, at=self.now)
+        self.state = append_entry(self.state, entry, self.store, at=self.now)
         return entry
 
     def case(self, asked: Request) -> CeremonyState:
@@ -282,7 +285,7 @@ class InMemoryOrg:
 
     def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
         _, nodes = Frontier().extend(
-            leaf_hash(each.entry.data) for each in self.store.entries[first : first + size]
+            leaf_hash(stored.entry.data) for stored in self.store.entries[first : first + size]
         )
         hashes = {(node.level, node.index): node.hash for node in nodes}
         return prove_inclusion(index, size, lambda level, number: hashes[level, number])

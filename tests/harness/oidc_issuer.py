@@ -37,7 +37,7 @@ def write_jwk(name: str, key: RSAPrivateKey) -> dict[str, str]:
 
 def write_token(claims: Mapping[str, object], key: RSAPrivateKey, **header: object) -> bytes:
     parts = {"alg": "RS256", "typ": "JWT", "kid": "first"} | header, claims
-    signed = b".".join(encode(json.dumps(each).encode()) for each in parts)
+    signed = b".".join(encode(json.dumps(part).encode()) for part in parts)
     return signed + b"." + encode(key.sign(signed, PKCS1v15(), SHA256()))
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
 from coordinator.storage.engines import Engines
 from coordinator.storage.location import remember_location
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.wire.transfer_files import Item, write_transfer_file
 from quorumseal.wire.transport import LogPage
 from tests.harness.agents import write_key
@@ -45,13 +45,13 @@ def add_setting(line: str) -> None:
 
 
 def org_of_yesterday() -> InMemoryOrg:
-    org = InMemoryOrg(at=cut_to_milliseconds(datetime.now(UTC)) - DAY)
+    org = InMemoryOrg(at=truncate_to_milliseconds(datetime.now(UTC)) - DAY)
     org.release()
     return org
 
 
 def log_of(org: InMemoryOrg) -> list[Item]:
-    entries, origin = tuple(each.entry.data for each in org.store.entries), org.state.policy.log.origin
+    entries, origin = tuple(stored.entry.data for stored in org.store.entries), org.state.policy.log.origin
     return [LogPage(origin=origin, start=0, entries=entries, checkpoint=org.checkpoint(), is_last=True)]
 
 

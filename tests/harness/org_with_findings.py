@@ -13,7 +13,7 @@ from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 
-SCRIPT = Finding(code="script", mark=Severity.ALARM, says="A new script runs", quotes=("node setup.js",))
+SCRIPT = Finding(code="script", mark=Severity.CRITICAL, says="A new script runs", quotes=("node setup.js",))
 BUILT = Finding(code="built", mark=Severity.PROVED, says="Built from commit 9c41e7a")
 
 

@@ -150,7 +150,7 @@ class ProcessOrg:
     def build(self, version: str, content: str = "") -> str:
         """Put a build of widget on every machine, and return its name."""
         name = f"widget-{version}.tar.gz"
-        for machine in (each for each in self.directory.iterdir() if each.is_dir()):
+        for machine in (path for path in self.directory.iterdir() if path.is_dir()):
             (machine / name).write_text(content or f"widget {version}\n")
         return name
 

@@ -45,8 +45,8 @@ class UncheckedLog:
 
     def adopt(self, governance: PolicyFixture, at: datetime, inherited: Sequence[Outcome] = ()) -> Entry:
         self.governance = governance
-        adoption = PolicyEntryBody(signed=governance.signed, inherited=tuple(inherited))
-        return self.write("policy", at, body=adoption.to_json())
+        body = PolicyEntryBody(signed=governance.signed, inherited=tuple(inherited))
+        return self.write("policy", at, body=body.to_json())
 
     def add(self, asked: Request, statement: Envelope, at: datetime) -> Entry:
         return self.write("statement", at, asked.digest, statement.to_json())
@@ -118,7 +118,7 @@ class UncheckedLog:
             outcomes=tuple(outcomes),
             entry=entry,
             proofs=self.proofs(entry),
-            recent=tuple(RecentCeremony(entries=self.ceremonies[each.digest]) for each in recent),
+            recent=tuple(RecentCeremony(entries=self.ceremonies[request.digest]) for request in recent),
         )
         return write_file(
             StatusFile(signed=(governance or self.governance).signed, status=sign(status, self.by))
@@ -150,9 +150,9 @@ class HonestWitness:
         return True
 
     def _read(self, log: UncheckedLog, at: datetime) -> WitnessState:
-        ledger = self.ledger or open_ledger(log.entries[0], self._pinned, at=at)
-        is_same_log = self.ledger is None or ledger.checkpoint.origin == log.checkpoint.origin
-        for entry in log.entries[ledger.tree.size if is_same_log else 0 :]:
-            ledger = append(ledger, entry, at=at)
-        require(ledger.checkpoint == log.checkpoint, "log.fork")
-        return ledger
+        witness_state = self.ledger or open_ledger(log.entries[0], self._pinned, at=at)
+        is_same_log = self.ledger is None or witness_state.checkpoint.origin == log.checkpoint.origin
+        for entry in log.entries[witness_state.tree.size if is_same_log else 0 :]:
+            witness_state = append(witness_state, entry, at=at)
+        require(witness_state.checkpoint == log.checkpoint, "log.fork")
+        return witness_state

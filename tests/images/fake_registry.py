@@ -82,7 +82,7 @@ class FakeRegistry:
             case "DELETE", "manifests":
                 if not self.deletes:
                     return Reply(405)
-                kept = {at: each for at, each in self.manifests.items() if each.digest != wanted}
+                kept = {at: manifest for at, manifest in self.manifests.items() if manifest.digest != wanted}
                 gone, self.manifests = len(kept) < len(self.manifests), kept
                 return Reply(202 if gone else 404)
             case "GET", "referrers" if self.lists_referrers:
@@ -92,7 +92,9 @@ class FakeRegistry:
         return Reply(404)
 
     def _referrers(self, name: str, digest: str, kinds: Sequence[str]) -> list[dict[str, object]]:
-        found = {each.digest: each for (place, _), each in [*self.manifests.items()] if place == name}
+        found = {
+            manifest.digest: manifest for (place, _), manifest in [*self.manifests.items()] if place == name
+        }
         said = {each: json.loads(document.data) for each, document in found.items()}
         return [
             {

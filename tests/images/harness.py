@@ -57,4 +57,4 @@ class ImageHarness:
         """Deliver as a coordinator that has just started, and return its troubles."""
         for outlet in RegistryExporter(self.host, [self.prefix]).outlets():
             outlet.work(threading.Event())
-        return [each.reason for each in self.publisher.obstacles()]
+        return [error.reason for error in self.publisher.obstacles()]

@@ -40,7 +40,9 @@ class SmallImage(Frozen):
     def place(self, registry: FakeRegistry, tag: str) -> None:
         """Put it into a small registry without a call."""
         registry.blobs |= {digest_of(blob): blob for blob in self.blobs}
-        registry.manifests |= {("widget", each.digest): each for each in (*self.manifests, self.index)}
+        registry.manifests |= {
+            ("widget", manifest.digest): manifest for manifest in (*self.manifests, self.index)
+        }
         registry.manifests["widget", tag] = self.index
 
     def write_layout(self, directory: Path) -> Path:

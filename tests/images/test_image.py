@@ -24,12 +24,12 @@ def test_an_image_is_its_platforms_and_each_has_its_own_digest(registry: FakeReg
     made.place(registry, "1.0")
     image = inspect_image(registry.repository(), "1.0")
     assert image.digest == made.digest
-    assert [(each.name, each.digest) for each in image.platforms] == [
+    assert [(platform.name, platform.digest) for platform in image.platforms] == [
         (name, document.digest) for name, document in zip(PLATFORMS, made.manifests, strict=True)
     ]
     assert image.platforms[0].configuration.settings == {"User": "1000", "Cmd": "widget serve"}
     asked = requested_image(read_reference("acme.example/team/widget:1.0"), image)
-    assert {each.name: digest_text(each) for each in asked.subjects} == {
+    assert {subject.name: digest_text(subject) for subject in asked.subjects} == {
         "team/widget": made.digest,
         "team/widget/linux-amd64": made.manifests[0].digest,
         "team/widget/linux-arm64": made.manifests[1].digest,
@@ -56,7 +56,9 @@ def test_attestations_of_builders_are_no_platforms(registry: FakeRegistry) -> No
     small_image(index={"manifests": [part.index.read()["manifests"][0] for part in parts]}).place(
         registry, "1.0"
     )
-    assert [each.name for each in inspect_image(registry.repository(), "1.0").platforms] == ["linux/amd64"]
+    assert [platform.name for platform in inspect_image(registry.repository(), "1.0").platforms] == [
+        "linux/amd64"
+    ]
 
 
 def test_platforms_that_differ_at_the_end_of_their_names_are_two(registry: FakeRegistry) -> None:
@@ -68,7 +70,7 @@ def test_platforms_that_differ_at_the_end_of_their_names_are_two(registry: FakeR
         (entry,) = made.index.read()["manifests"]
         listed += [{**entry, "platform": {**entry["platform"], name: each}} for each in last]
     small_image(index={"manifests": listed}).place(registry, "1.0")
-    assert [each.name for each in inspect_image(registry.repository(), "1.0").platforms] == [
+    assert [platform.name for platform in inspect_image(registry.repository(), "1.0").platforms] == [
         "linux/arm/v6",
         "linux/arm/v7",
         "windows/amd64/10.0.1",
@@ -101,7 +103,7 @@ def test_the_changes_of_an_image_are_described(registry: FakeRegistry) -> None:
 
 
 def _said(image: Image, before: Image | None) -> list[str]:
-    return [line for each in lookup_worker._findings("widget", image, before) for line in each.quotes]
+    return [line for finding in lookup_worker._findings("widget", image, before) for line in finding.quotes]
 
 
 def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(registry: FakeRegistry) -> None:
@@ -201,7 +203,7 @@ def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: FakeRe
     for listed, says in (
         ([entry] * 2, "this one 2"),
         ([], "this one 0"),
-        ([{**entry, "platform": each} for each in variants], "this one 65"),
+        ([{**entry, "platform": variant} for variant in variants], "this one 65"),
         ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
     ):
         small_image(index={"manifests": listed}).place(registry, "1.0")

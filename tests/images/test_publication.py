@@ -30,13 +30,14 @@ def attached(site: ImageHarness, asked: Request) -> tuple[int, ...]:
     repository, digest = site.registry.repository(), digest_text(asked.artifacts[0])
     tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
     kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
-    return (*kinds, *(len(each.read()["layers"]) if each else 0 for each in tags))
+    return (*kinds, *(len(manifest.read()["layers"]) if manifest else 0 for manifest in tags))
 
 
 def sign(site: ImageHarness, asked: Request, label: str) -> None:
     (image,), signature = images_in(asked.artifacts), b64encode(secret(label).sign(b"{}")).decode()
     simple = [
-        {"digest": digest_text(each), "payload": "{}", "signature": signature} for each in image.subjects
+        {"digest": digest_text(subject), "payload": "{}", "signature": signature}
+        for subject in image.subjects
     ]
     signed = {"uri": image.uri, "digest": image.digest, "bundle": "{}", "signatures": simple}
     site.host.put_beside(
@@ -108,7 +109,7 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
 ) -> None:
     def list_keys(*keys: ReleaseKey) -> None:
         proposal = site.served.propose(release_keys=keys)
-        site.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        site.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
         site.served.witness()
 
     monkeypatch.setattr(publication, "MAX_SIGNATURE_WAIT_SECONDS", 0)

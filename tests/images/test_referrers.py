@@ -79,7 +79,7 @@ def test_only_what_has_the_annotations_is_removed(registry: FakeRegistry) -> Non
         remove_signatures(repository, IMAGE, mine)
         assert list(fetch_attachments(repository, IMAGE, KIND)) == [b"two"]
         layers = repository.fetch_manifest(f"{TAG}.sig").read()["layers"]
-        assert [each["annotations"] for each in layers] == [other]
+        assert [layer["annotations"] for layer in layers] == [other]
 
 
 def test_nothing_malformed_keeps_an_attachment_from_being_removed(registry: FakeRegistry) -> None:
@@ -114,7 +114,7 @@ def test_a_registry_that_forgets_is_found_out(registry: FakeRegistry) -> None:
 def _attached_one(registry: FakeRegistry) -> str:
     """Attach something good, and return the digest of its manifest."""
     push_attachment(registry.repository(), IMAGE, KIND, b"one")
-    kept = {each.digest: json.loads(each.data) for each in registry.manifests.values()}
+    kept = {manifest.digest: json.loads(manifest.data) for manifest in registry.manifests.values()}
     return next(digest for digest, said in kept.items() if said.get("artifactType") == KIND)
 
 

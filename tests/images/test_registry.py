@@ -39,9 +39,9 @@ def elsewhere() -> Iterator[FakeRegistry]:
         yield registry
 
 
-def _logged_in(registry: FakeRegistry, login: RegistryCredentials | None = ALICE) -> Repository:
+def _logged_in(registry: FakeRegistry, credentials: RegistryCredentials | None = ALICE) -> Repository:
     return Repository(
-        read_reference(f"{registry.host}/widget"), allowlist=None, login=lambda _: login, push=True
+        read_reference(f"{registry.host}/widget"), allowlist=None, login=lambda _: credentials, push=True
     )
 
 
@@ -158,9 +158,9 @@ def test_only_the_registry_gets_the_name_and_password(registry: FakeRegistry) ->
     registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
     assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
     assert [authorization for _, authorization in registry.heard] == ["", BASIC]
-    for login in (None, RegistryCredentials(user="alice", password="wrong")):
+    for credentials in (None, RegistryCredentials(user="alice", password="wrong")):
         with refuses("image.login", match="does not let you change widget"):
-            _logged_in(registry, login).fetch_manifest("1.0")
+            _logged_in(registry, credentials).fetch_manifest("1.0")
 
 
 @pytest.mark.parametrize("name", ["token", "access_token"])

@@ -28,7 +28,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     made, address = small_image(), f"{registry.host}/widget:1.0"
     made.place(registry, "1.0")
     assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
-    names = [each.name for each in people.cases()[0].request.artifacts]
+    names = [subject.name for subject in people.cases()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "approve widget@1.0 --yes").text
     for part in ("to release 1 image", address, "widget, linux/arm64", "User: 1000"):
@@ -55,10 +55,14 @@ def test_no_option_approves_another_image_than_the_registry_has(
     forged = {
         "1.0": (*good.artifacts, hidden),
         "1.1": good.artifacts[:2],
-        "1.2": tuple(replace(each, uri=f"oci://{registry.host}/widget:moved") for each in good.artifacts),
-        "1.3": tuple(replace(each, uri=f"oci://{registry.host}/widget:broken") for each in good.artifacts),
-        "1.4": tuple(replace(each, uri="file:///etc/passwd") for each in good.artifacts),
-        "1.5": tuple(replace(each, uri=f"{registry.host}/widget:good") for each in good.artifacts),
+        "1.2": tuple(
+            replace(subject, uri=f"oci://{registry.host}/widget:moved") for subject in good.artifacts
+        ),
+        "1.3": tuple(
+            replace(subject, uri=f"oci://{registry.host}/widget:broken") for subject in good.artifacts
+        ),
+        "1.4": tuple(replace(subject, uri="file:///etc/passwd") for subject in good.artifacts),
+        "1.5": tuple(replace(subject, uri=f"{registry.host}/widget:good") for subject in good.artifacts),
     }
     for version, artifacts in forged.items():
         people.org.ask(version=version, artifacts=artifacts)
@@ -100,8 +104,18 @@ def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(reg
         made = small_image(platforms=["linux/amd64"])
         for each in (registry, second):
             made.place(each, "1.0")
-        wanted = [ImageQuery(address=f"{each.host}/widget:1.0") for each in (registry, second)]
-        found = [(each.artifacts[0].name, digest_text(each.artifacts[0])) for each in describe(wanted)]
-    assert found == [(f"{each.host.replace(':', '-')}/widget", made.digest) for each in (registry, second)]
+        wanted = [
+            ImageQuery(address=f"{fake_registry.host}/widget:1.0") for fake_registry in (registry, second)
+        ]
+        found = [
+            (description.artifacts[0].name, digest_text(description.artifacts[0]))
+            for description in describe(wanted)
+        ]
+    assert found == [
+        (f"{fake_registry.host.replace(':', '-')}/widget", made.digest)
+        for fake_registry in (registry, second)
+    ]
     for modules in ((), ("no.such.module",), ("this",)):
-        assert {each.trouble and each.trouble.is_away for each in describe(wanted, modules)} == {True}
+        assert {
+            description.trouble and description.trouble.is_away for description in describe(wanted, modules)
+        } == {True}

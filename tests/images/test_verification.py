@@ -123,7 +123,7 @@ def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixtu
     (site.directory / "list.json").write_text(json.dumps({"artifacts": listed}))
     assert main(["verify", "--manifest", "list.json", "--trust", "trust.json", "--json"]) == 3
     rows = json.loads(capsys.readouterr().out)["artifacts"]
-    assert [(each["verified"], each.get("code")) for each in rows] == [
+    assert [(row["verified"], row.get("code")) for row in rows] == [
         (True, None),
         (False, "bundle.missing"),
     ]

@@ -23,4 +23,4 @@ def sample(*artifacts: LocalFile, **changes: Any) -> InspectionInput:
 
 def codes_of(asked: InspectionInput) -> set[str]:
     """Return those of warnings and alarms."""
-    return {each.code for each in examine(asked).findings if each.is_warning}
+    return {finding.code for finding in examine(asked).findings if finding.is_warning}

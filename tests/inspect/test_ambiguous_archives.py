@@ -94,7 +94,7 @@ def test_an_ambiguous_archive_is_an_alarm_that_says_what_to_do(
     tmp_path: Path, name: str, data: bytes
 ) -> None:
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
-    alarms = {finding.code: finding.says for finding in change.findings if finding.mark is Severity.ALARM}
+    alarms = {finding.code: finding.says for finding in change.findings if finding.mark is Severity.CRITICAL}
     assert "unreadable" in alarms
     assert alarms["unreadable"].endswith("Reject it, and ask for a new archive made with a standard tool")
     assert len(alarms["unreadable"]) <= MAX_FINDING_CHARS
@@ -205,14 +205,18 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("fields", "mark", "quote"),
     [
-        ({"publishConfig": {"https-proxy": "http://evil.example"}}, Severity.ALARM, "https-proxy"),
-        ({"publishConfig": {"strict-ssl": False}}, Severity.ALARM, "strict-ssl: false"),
-        ({"publishConfig": {"an-option-of-the-future": 1}}, Severity.ALARM, "an-option-of-the-future"),
-        ({"publishConfig": {"registry": "https://registry.npmjs.org.evil.example"}}, Severity.ALARM, "evil"),
-        ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Severity.ALARM, "@acme:registry"),
-        ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Severity.ALARM, "__proto__"),
-        ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Severity.ALARM, "evil.example"),
-        ({"name": "gadget"}, Severity.ALARM, "widget -> gadget"),
+        ({"publishConfig": {"https-proxy": "http://evil.example"}}, Severity.CRITICAL, "https-proxy"),
+        ({"publishConfig": {"strict-ssl": False}}, Severity.CRITICAL, "strict-ssl: false"),
+        ({"publishConfig": {"an-option-of-the-future": 1}}, Severity.CRITICAL, "an-option-of-the-future"),
+        (
+            {"publishConfig": {"registry": "https://registry.npmjs.org.evil.example"}},
+            Severity.CRITICAL,
+            "evil",
+        ),
+        ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Severity.CRITICAL, "@acme:registry"),
+        ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Severity.CRITICAL, "__proto__"),
+        ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Severity.CRITICAL, "evil.example"),
+        ({"name": "gadget"}, Severity.CRITICAL, "widget -> gadget"),
         ({"tag": "latest"}, Severity.WARNING, "latest"),
         ({"bundleDependencies": ["left-pad"]}, Severity.WARNING, "left-pad"),
         ({"publishConfig": {"access": "public"}}, Severity.FACT, "access"),

@@ -245,7 +245,7 @@ ATTACKS = (
 def test_an_attack_is_named_by_the_first_change(old: Inventory, new: Inventory, named: str) -> None:
     worst = find_changes(old, new)[0]
     assert worst.mark is not Severity.FACT
-    assert any(named in each for each in worst.quotes)
+    assert any(named in quote for quote in worst.quotes)
 
 
 HONEST = (
@@ -288,19 +288,19 @@ def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> No
     ],
 )
 def test_what_could_not_be_seen_is_a_danger_even_in_a_first_release(hidden: Inventory) -> None:
-    assert find_changes(npm(), hidden)[0].mark is Severity.ALARM
-    assert find_changes(None, hidden)[0].mark is Severity.ALARM
+    assert find_changes(npm(), hidden)[0].mark is Severity.CRITICAL
+    assert find_changes(None, hidden)[0].mark is Severity.CRITICAL
 
 
 def test_without_a_release_before_everything_is_new() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
-    assert (worst.mark, worst.quotes) == (Severity.ALARM, ("postinstall: node build.js",))
+    assert (worst.mark, worst.quotes) == (Severity.CRITICAL, ("postinstall: node build.js",))
     assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "It runs as root"
 
 
 def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
     moved = npm(dependencies={"left-pad": "git@evil.example:x"})
-    assert find_changes(npm(), moved)[0].mark is Severity.ALARM
+    assert find_changes(npm(), moved)[0].mark is Severity.CRITICAL
 
 
 @for_each_row("name, format_", [("helper.node", ArchiveFormat.ARCHIVE), ("widget.dmg", ArchiveFormat.FILE)])
@@ -317,7 +317,7 @@ def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Arch
 
 def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:
     new = npm(dependencies=CRYPTO)
-    assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Severity.ALARM
+    assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Severity.CRITICAL
 
 
 LONG = 20_000

@@ -44,10 +44,10 @@ FINDINGS = EvidenceReport(topic=EvidenceKind.FINDINGS, text="ruff: 3 findings", 
 def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ...] = ()) -> CheckResult:
     """Return the outcome for one artifact and others; a text is the problem of a file without a report."""
     evidence = [
-        EvidenceFile(name=f"{number}.json", problem=each)
-        if isinstance(each, str)
-        else EvidenceFile(name=f"{number}.json", report=each)
-        for number, each in enumerate(reports)
+        EvidenceFile(name=f"{number}.json", problem=report)
+        if isinstance(report, str)
+        else EvidenceFile(name=f"{number}.json", report=report)
+        for number, report in enumerate(reports)
     ]
     artifacts = {"widget.tgz": frozenset({OURS, NPM})} | {name: frozenset({name}) for name in others}
     return judge_check(check, evidence, artifacts, requester="rita", at=NOW)
@@ -131,5 +131,5 @@ def test_many_reports_are_said_in_one_line() -> None:
 
 
 def test_all_reports_together_say_how_many_tests_ran() -> None:
-    evidence = [EvidenceFile(name="report", report=each) for each in (TESTS, FAILED, SCAN)]
+    evidence = [EvidenceFile(name="report", report=report) for report in (TESTS, FAILED, SCAN)]
     assert count_tests(evidence) == 80

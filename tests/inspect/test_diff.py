@@ -165,7 +165,7 @@ def test_the_lines_lead_from_the_old_text_to_the_new_even_when_time_is_up(
 )
 def test_control_characters_are_spelt_out_and_never_calm(tmp_path: Path, hidden: str, spelt: str) -> None:
     file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
-    assert file.mark in (Severity.ALARM, Severity.WARNING)
+    assert file.mark in (Severity.CRITICAL, Severity.WARNING)
     assert screen[0] in "✗!"
     assert f"+ │ steal # {spelt}" in screen
     assert screen.replace("\n", "").isprintable()
@@ -229,17 +229,17 @@ def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
     monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
     flood = {f"a{number}.js": f"{number}\n" * 30 for number in range(20)}
     change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
-    assert [each.name for each in change.files if each.hunks][:2] == ["package.json", "setup.js"]
-    assert "15 more files differ, and are not shown" in [each.says for each in change.warnings]
-    assert all(each.hunks or each.unread for each in change.files)
-    assert any(each.unread for each in change.files)
+    assert [file.name for file in change.files if file.hunks][:2] == ["package.json", "setup.js"]
+    assert "15 more files differ, and are not shown" in [finding.says for finding in change.warnings]
+    assert all(file.hunks or file.unread for file in change.files)
+    assert any(file.unread for file in change.files)
 
 
 @pytest.mark.slow
 def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
-    assert change.mark is Severity.ALARM
+    assert change.mark is Severity.CRITICAL
     assert "It could not be read to its end" in draw_change(change, OutputStyle())
 
 
@@ -250,8 +250,8 @@ def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:
         subprocess.run(["git", *words.split()], cwd=tmp_path, check=True, capture_output=True)
     paths = write(tmp_path, npm(OLD), npm(NEW))
     change = read_files(paths, read_source_files(str(tmp_path)), until=time.monotonic() + 300)
-    lacking = [each.name for each in change.files if each.lacks_source]
-    assert lacking == [each.name for each in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
+    lacking = [file.name for file in change.files if file.lacks_source]
+    assert lacking == [file.name for file in change.files[:2]] == ["vendor/logo.png", "lib/tls.js"]
 
 
 def test_the_page_is_one_private_file_that_runs_and_loads_nothing(
@@ -279,7 +279,7 @@ IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compre
     ids=["gzip", "tar"],
 )
 def test_a_script_that_poses_as_an_archive_of_its_old_text_is_an_alarm(tmp_path: Path, new: bytes) -> None:
-    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.ALARM
+    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.CRITICAL
 
 
 def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:

@@ -22,8 +22,8 @@ def symbolic_link(name: str, target: str) -> bytes:
     return entry(name, kind=tarfile.SYMTYPE, link=target)
 
 
-def list_quotes(change: ReleaseDiff, mark: Severity) -> dict[str, tuple[str, ...]]:
-    return {finding.code: finding.quotes for finding in change.findings if finding.mark is mark}
+def list_quotes(change: ReleaseDiff, severity: Severity) -> dict[str, tuple[str, ...]]:
+    return {finding.code: finding.quotes for finding in change.findings if finding.mark is severity}
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,7 @@ def test_a_changed_file_that_cannot_be_read_again_is_an_alarm(
 ) -> None:
     monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
     change = change_of(tmp_path, tgz(BEFORE), tgz(AFTER))
-    assert list_quotes(change, Severity.ALARM) == {"diff-unreadable": ("index.js",)}
+    assert list_quotes(change, Severity.CRITICAL) == {"diff-unreadable": ("index.js",)}
 
 
 @pytest.mark.parametrize("limit", ["MAX_READ_BYTES", "MAX_SHOWN_CHARS"])
@@ -136,7 +136,7 @@ def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_
 ) -> None:
     change = change_of(tmp_path, debian(symbolic_link("./opt/w", "../etc")), new, ".deb")
     expected = {"follows-old-link": ("opt/w -> ../etc",)} if is_redirected else {}
-    assert list_quotes(change, Severity.ALARM) == expected
+    assert list_quotes(change, Severity.CRITICAL) == expected
 
 
 @pytest.mark.parametrize(

@@ -48,7 +48,7 @@ def runtimes() -> Iterator[Runtimes]:
 
 def _is_refused(shown: Inventory) -> bool:
     return any(
-        finding.code in ERRORS and finding.mark is Severity.ALARM for finding in find_changes(None, shown)
+        finding.code in ERRORS and finding.mark is Severity.CRITICAL for finding in find_changes(None, shown)
     )
 
 

@@ -30,7 +30,7 @@ def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Basel
 def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_path: Path) -> None:
     old, new = (local(tmp_path, f"w-{each}.tgz", package(each)) for each in ("1.0", "1.1"))
     found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
-    marks = {each.code: each.mark for each in found.findings}
+    marks = {finding.code: finding.mark for finding in found.findings}
     assert marks == {
         "not-judged": Severity.UNKNOWN,
         "tests": Severity.CLAIM,
@@ -61,7 +61,7 @@ def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: P
 def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
     for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
-        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.ALARM)
+        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.CRITICAL)
 
 
 @for_each_row(
@@ -96,7 +96,7 @@ def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
         for some in (now, earlier)
     )
     found = examine(sample(evidence=attached, baseline=before(evidence=last), checks=names(checks)))
-    assert {each.code for each in found.findings if each.is_warning} == names(codes)
+    assert {finding.code for finding in found.findings if finding.is_warning} == names(codes)
     assert found.checks == names(passed)
 
 
@@ -107,7 +107,9 @@ def test_a_report_that_takes_all_memory_passes_no_check(
     monkeypatch.setattr("quorumseal_addons.inspect.evidence.evaluation.MAX_MEMORY_BYTES", 16 << 20)
     bomb = local(tmp_path, "bomb", b'{"a":[' + b'{"":0},' * 2_000_000 + b"0]}")
     found = examine(sample(evidence=(local(tmp_path, "t.xml", junit(3)), bomb)))
-    assert any("too much" in str(each) for each in found.findings if each.code == "evidence-unreadable")
+    assert any(
+        "too much" in str(finding) for finding in found.findings if finding.code == "evidence-unreadable"
+    )
     assert not found.checks
 
 
@@ -117,8 +119,8 @@ def test_a_report_that_takes_all_memory_passes_no_check(
     [
         (SOURCE, DIGEST, b"text", "provenance", Severity.PROVED, True),
         (SOURCE, DIGEST, b"{", "provenance", Severity.PROVED, False),
-        (SOURCE, "ab" * 32, b"text", "provenance-failed", Severity.ALARM, False),
-        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Severity.ALARM, False),
+        (SOURCE, "ab" * 32, b"text", "provenance-failed", Severity.CRITICAL, False),
+        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Severity.CRITICAL, False),
         (None, DIGEST, b"text", "provenance-unverified", Severity.UNKNOWN, False),
     ],
 )
@@ -127,7 +129,9 @@ def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
 ) -> None:
     evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
     found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))
-    assert {each.code: each.mark for each in found.findings if "provenance" in each.code} == {code: mark}
+    assert {finding.code: finding.mark for finding in found.findings if "provenance" in finding.code} == {
+        code: mark
+    }
     assert ("provenance" in found.checks) == passes
 
 
@@ -156,7 +160,7 @@ def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp
         tmp_path, "t.xml", b'<testsuite timestamp="2020-01-01T00:00:00"><testcase name="a"/></testsuite>'
     )
     found = inspect(sample(*(local(tmp_path, *each) for each in files.items()), evidence=(report,)))
-    warnings = [each for each in found.findings if each.is_warning]
-    assert [each.code for each in warnings] == ["install-script", "new-package"]
+    warnings = [finding for finding in found.findings if finding.is_warning]
+    assert [finding.code for finding in warnings] == ["install-script", "new-package"]
     assert warnings[0].says.endswith("(3 of 5 shown)")
     assert found.checks == names("tests")

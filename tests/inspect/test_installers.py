@@ -41,7 +41,7 @@ def is_shown_or_refused(package: Path) -> bool:
     inventory = read(package.read_bytes(), package.name)
     refused = inventory.incomplete or inventory.duplicates or inventory.unread or inventory.outside
     shown = find_autostarts(inventory).values()
-    return bool(refused) or any("MARKS" in each.command + each.script for each in shown)
+    return bool(refused) or any("MARKS" in hook.command + hook.script for hook in shown)
 
 
 def _npm_packages() -> dict[str, bytes]:
@@ -153,7 +153,7 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
         _write_wheel(tmp_path, name)
     wheel = _write_wheel(tmp_path, "w", "".join(f"Requires-Dist: {n}; {c}\n" for n, c in conditions.items()))
     run(*PIP, "--find-links", ".", "--target", "target", wheel, directory=tmp_path)
-    fetched = {each.name.partition("-")[0] for each in (tmp_path / "target").iterdir()} - {"w"}
+    fetched = {path.name.partition("-")[0] for path in (tmp_path / "target").iterdir()} - {"w"}
     assert fetched == set(conditions) == set(find_needed_packages(read(wheel.read_bytes(), wheel.name)))
 
 

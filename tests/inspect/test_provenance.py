@@ -203,7 +203,10 @@ def test_a_list_has_its_provenance_found_among_other_attestations() -> None:
     unusable = (ATTESTATIONS / "private.json").read_bytes()
     listed = b'{"attestations":[{"bundle":%s},{"bundle":%s}]}' % (unusable.strip(), GITHUB.strip())
     for data in (listed, unusable + GITHUB):
-        assert [each.repository for each in verify_provenance(data, [DIGEST], SOURCE)] == [REPOSITORY]
+        assert [
+            verified_provenance.repository
+            for verified_provenance in verify_provenance(data, [DIGEST], SOURCE)
+        ] == [REPOSITORY]
 
 
 def test_without_its_library_provenance_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -97,7 +97,7 @@ def test_a_file_that_is_written_through_a_link_of_a_shared_layer_is_a_critical_f
     registry: FakeRegistry,
 ) -> None:
     found = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
-    assert found[0].mark is Severity.ALARM
+    assert found[0].mark is Severity.CRITICAL
     assert "an entry below a link" in found[0].says
 
 
@@ -107,7 +107,7 @@ def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: FakeRegis
     )
     small_image(layers=[BASE, EMPTY, tamed], config={"config": RUNS}).place(registry, "1.0")
     found = compare(registry, [BASE, EMPTY, app("1.1")])
-    assert [(each.code, each.quotes) for each in found] == [("set-uid", ("usr/bin/su",))]
+    assert [(finding.code, finding.quotes) for finding in found] == [("set-uid", ("usr/bin/su",))]
 
 
 def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: FakeRegistry) -> None:
@@ -134,7 +134,7 @@ def test_a_registry_that_withholds_a_layer_leaves_a_critical_finding_and_hides_n
     monkeypatch.setattr("quorumseal_addons.images.registry._MAX_SILENT_SECONDS", 0.5)
     registry.lies[f"GET /v2/widget/blobs/{digest_of(app('1.1'))}"] = lie
     unread, root = compare(registry, [BASE, EMPTY, app("1.1")], User="0")
-    assert (unread.mark, unread.says) == (Severity.ALARM, "This machine did not look into the image")
+    assert (unread.mark, unread.says) == (Severity.CRITICAL, "This machine did not look into the image")
     assert why in unread.quotes[0]
     assert root.quotes == ("app",)
 
@@ -144,7 +144,7 @@ def test_layers_too_large_to_fetch_leave_a_critical_finding(
 ) -> None:
     monkeypatch.setattr("quorumseal_addons.inspect.contents.registry_images.MAX_LAYERS_BYTES", 5_000)
     (unread,) = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
-    assert (unread.mark, unread.quotes) == (Severity.ALARM, ("it would have to fetch 0.1 MB",))
+    assert (unread.mark, unread.quotes) == (Severity.CRITICAL, ("it would have to fetch 0.1 MB",))
 
 
 def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_gone(
@@ -163,11 +163,11 @@ def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_
         codes_of(
             sample(
                 new,
-                baseline=Baseline(version="1.0", asked_at=START, artifacts=(each,)),
+                baseline=Baseline(version="1.0", asked_at=START, artifacts=(file,)),
                 fetch=(f"oci://{registry.host}",),
             )
         )
-        for each in (old, gone)
+        for file in (old, gone)
     )
     assert calm == set()
     assert alarming >= {"baseline-missing", "set-uid", "autostart"}

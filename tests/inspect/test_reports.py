@@ -279,7 +279,7 @@ def test_what_a_scan_was_told_to_ignore_counts() -> None:
         match("CVE-3", "High", appliedIgnoreRules=[kernel | {"package": {"name": "openssl"}}]),
     ]
     report = read(GRYPE | {"ignoredMatches": ignored})
-    assert (report.passed, [each.text for each in report.severe]) == (
+    assert (report.passed, [vulnerability.text for vulnerability in report.severe]) == (
         False,
         [f"{name} in qs, high, which the scan was told to ignore" for name in ("CVE-1", "CVE-3")],
     )
@@ -300,7 +300,7 @@ def test_all_that_trivy_found_counts_and_its_packages_show_that_it_looked() -> N
     }
     report = read(TRIVY | {"Results": [result, {"Target": "empty"}]})
     assert (report.text, report.passed, report.count) == ("2 critical, 1 high, 1 low, 1 none", False, 7)
-    assert [each.text for each in report.severe] == [
+    assert [vulnerability.text for vulnerability in report.severe] == [
         "CVE-1 in qs, critical, mended in a newer version",
         "aws-access-key-id in deploy.sh, critical",
         "CVE-3 in qs, high, which the scan was told to ignore",
@@ -428,7 +428,7 @@ def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
         {"vulnerability": "CVE-3", "status": "affected"},
     ]
     report = read({"@context": "https://openvex.dev/ns/v0.2.0", "author": "carol", "statements": statements})
-    assert tuple(each.text for each in report.excuses) == (
+    assert tuple(vulnerability.text for vulnerability in report.excuses) == (
         "carol excuses CVE-1 in pkg:npm/other@1: component not present",
         "carol excuses CVE-2 in pkg:npm/a: no reason, only fixed",
     )
@@ -454,4 +454,4 @@ def test_a_file_of_several_attestations_says_all() -> None:
     answer = {"attestations": [{"bundle": tests}, {"bundle": provenance}]}
     for document in (lines, answer):
         report = read(document)
-        assert [report.topic, *(each.topic for each in report.others)] == [BUILD, TESTS]
+        assert [report.topic, *(evidence_report.topic for evidence_report in report.others)] == [BUILD, TESTS]

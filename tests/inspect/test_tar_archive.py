@@ -104,7 +104,11 @@ def _describe(name: bytes, data: bytes) -> list[str]:
 def _list_as_we_do(archive: bytes) -> list[list[str]] | None:
     stream = BoundedStream(iter([archive]))
     try:
-        return [_describe(each.name, stream.read(each.size)) for each in read_entries(stream) if each.is_file]
+        return [
+            _describe(tar_entry.name, stream.read(tar_entry.size))
+            for tar_entry in read_entries(stream)
+            if tar_entry.is_file
+        ]
     except UnreadableArtifactError:
         return None
 
@@ -112,9 +116,9 @@ def _list_as_we_do(archive: bytes) -> list[list[str]] | None:
 def _list_as_python_does(archive: bytes) -> list[list[str]]:
     with tarfile.open(fileobj=io.BytesIO(archive), encoding="utf-8") as opened:
         return [
-            _describe(each.name.encode(errors="surrogateescape"), archive[each.offset_data :][: each.size])
-            for each in opened
-            if each.isfile()
+            _describe(info.name.encode(errors="surrogateescape"), archive[info.offset_data :][: info.size])
+            for info in opened
+            if info.isfile()
         ]
 
 
@@ -139,7 +143,7 @@ def test_what_is_accepted_npm_and_python_read_alike(count: Callable[..., int]) -
     for seed in range(count(1, deep=30)):
         random = Random(seed)
         mutants = [_mutant(random) for _ in range(2000)]
-        accepted = {each: files for each in mutants if (files := _list_as_we_do(each))}
+        accepted = {mutant: files for mutant in mutants if (files := _list_as_we_do(mutant))}
         assert len(accepted) > 100
         question = json.dumps([each.hex() for each in accepted]).encode()
         answer = subprocess.check_output(["node", "-e", LIST_AS_NPM_DOES, npm], input=question)

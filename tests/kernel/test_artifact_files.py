@@ -15,7 +15,7 @@ OTHER, RENAMED, MISSING = "artifact.other", "artifact.renamed", "artifact.missin
 NAMES: Final = "x.zip", "bin/x.zip", "linux/tool", "mac/tool", "doc/en/guide.pdf", "x (1).zip"
 IMAGE: Final = replace(subject("image", b"image"), uri="oci://registry.example/widget")
 ASKED: Final = request(
-    "rita", FIRST.policy, START, artifacts=(*(subject(each, each.encode()) for each in NAMES), IMAGE)
+    "rita", FIRST.policy, START, artifacts=(*(subject(name, name.encode()) for name in NAMES), IMAGE)
 )
 
 
@@ -24,7 +24,7 @@ def file(path: str, content: str, *, in_directory: bool = False) -> ArtifactFile
     return replace(single, in_directory=True) if in_directory else single
 
 
-DIRECTORY: Final = tuple(file(each, each, in_directory=True) for each in NAMES)
+DIRECTORY: Final = tuple(file(name, name, in_directory=True) for name in NAMES)
 
 
 @for_each_row(

@@ -26,7 +26,9 @@ YES: Final = Approval(signer="bob", signed_at=START, request=ASKED.digest, roles
 def test_a_ceremony_keeps_each_statement_with_the_key_that_signed_it() -> None:
     ceremony = ceremony_of("alice/stick, bob/phone rejects")
     assert (ceremony.policy, ceremony.request, ceremony.request_key) == (POLICY, ASKED, key("rita"))
-    decisions = [(type(each.decision), each.decision.signer, each.key) for each in ceremony.decisions]
+    decisions = [
+        (type(decision.decision), decision.decision.signer, decision.key) for decision in ceremony.decisions
+    ]
     assert decisions == [(Approval, "alice", key("alice/stick")), (Rejection, "bob", key("bob/phone"))]
 
 

@@ -17,7 +17,7 @@ POLICY: Final = FIRST.policy
 ENTRIES: Final = entries_of()
 ARTIFACTS: Final = subject("a", b"1"), subject("b", b"2")
 REVOKED: Final = Revocation(
-    product="gadget", version="2", artifacts=frozenset(each.digest.sha256 for each in ARTIFACTS)
+    product="gadget", version="2", artifacts=frozenset(artifact.digest.sha256 for artifact in ARTIFACTS)
 )
 
 

@@ -66,7 +66,7 @@ def test_a_signer_holds_roles_only_with_their_listed_key(case: str, name: str, u
 
 def test_signers_of_an_envelope_are_the_listed_keys_with_a_valid_signature() -> None:
     envelope = sign(ROOT, "alice/stick dan mallory log")
-    found = {(each.signer.name, each.key) for each in POLICY.signers_of(envelope)}
+    found = {(listed.signer.name, listed.key) for listed in POLICY.signers_of(envelope)}
     assert found == {("alice", key("alice/stick")), ("dan", key("dan"))}
     assert POLICY.signers_of(replace(envelope, payload=b"{}")) == ()
 

@@ -172,8 +172,13 @@ def test_the_tally_says_who_sits_where_and_who_could_fill_one_more_seat(
 ) -> None:
     columns = zip(FOUR, sitting.split("|"), awaited.split("|"), strict=True)
     expected = tuple(
-        RoleTally(role=each.role, threshold=each.threshold, signers=(*sit.split(),), awaited=(*wait.split(),))
-        for each, sit, wait in columns
+        RoleTally(
+            role=requirement.role,
+            threshold=requirement.threshold,
+            signers=(*sit.split(),),
+            awaited=(*wait.split(),),
+        )
+        for requirement, sit, wait in columns
     )
     assert tally_of(decisions, ruled(*FOUR)).seats == expected, case
 
@@ -197,7 +202,7 @@ def test_who_has_only_a_passkey_is_not_awaited_for_a_break_glass() -> None:
 
 def test_the_order_of_decisions_changes_nothing() -> None:
     orders = permutations(["bob/phone", "dan", "carol", "erin rejects"])
-    assert len({tally_of(", ".join(each)) for each in orders}) == 1
+    assert len({tally_of(", ".join(order)) for order in orders}) == 1
 
 
 @for_each_row(

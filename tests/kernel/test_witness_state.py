@@ -37,21 +37,21 @@ def adoption(governance: PolicyFixture, *inherited: Outcome) -> Entry:
 
 
 def ledger_after(entries: Iterable[Entry], first: Entry = adoption(FIRST)) -> WitnessState:  # noqa: B008 - a value
-    ledger = open_ledger(first, FIRST.root.digest, at=START)
+    witness_state = open_ledger(first, FIRST.root.digest, at=START)
     for entry in entries:
-        ledger = append(ledger, entry, at=entry.at)
-    return ledger
+        witness_state = append(witness_state, entry, at=entry.at)
+    return witness_state
 
 
 def heirs_ledger() -> WitnessState:
     return ledger_after(HEIRS_RELEASE, adoption(HEIR, OLD, REVOKED))
 
 
-def answer_to(ledger: WitnessState, entry: Entry, at: datetime = EXPIRY) -> str:
+def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) -> str:
     """Whether a step is refused or not, the ledger that it started from stays as it was."""
-    before = replace(ledger, open={**ledger.open}, opened={**ledger.opened})
-    code = answer(append, ledger, entry, at=at)
-    assert ledger == before
+    before = replace(witness_state, open={**witness_state.open}, opened={**witness_state.opened})
+    code = answer(append, witness_state, entry, at=at)
+    assert witness_state == before
     return code
 
 
@@ -123,9 +123,9 @@ def test_a_ceremony_opens_once_and_ends_once(
 
 @for_each_row("position", [0, 1, 5])
 def test_statements_and_commits_come_before_the_request_expires(position: int) -> None:
-    ledger = ledger_after(RELEASE[:position])
-    assert answer_to(ledger, replace(RELEASE[position], at=EXPIRY - TICK)) == OK
-    assert answer_to(ledger, replace(RELEASE[position], at=EXPIRY)) == CEREMONY
+    witness_state = ledger_after(RELEASE[:position])
+    assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY - TICK)) == OK
+    assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY)) == CEREMONY
 
 
 @for_each_row("at, remembered", [(EXPIRY - TICK, True), (EXPIRY, False)])
@@ -135,11 +135,11 @@ def test_a_request_is_remembered_until_it_expires(at: datetime, remembered: bool
 
 def test_ceremonies_run_side_by_side_and_each_commit_adds_one_outcome() -> None:
     other, written = entries_of(version="2"), UncheckedLog(FIRST, START)
-    entries = [written.append(each) for pair in zip(other, RELEASE, strict=True) for each in pair]
-    ledger = ledger_after(entries)
-    assert ledger.outcomes == (Outcome(commit=other[-1].digest), Outcome(commit=COMMIT.digest))
-    assert (ledger.head, ledger.open, ledger.checkpoint) == (
-        heads_of(ledger.outcomes)[-1],
+    entries = [written.append(entry) for pair in zip(other, RELEASE, strict=True) for entry in pair]
+    witness_state = ledger_after(entries)
+    assert witness_state.outcomes == (Outcome(commit=other[-1].digest), Outcome(commit=COMMIT.digest))
+    assert (witness_state.head, witness_state.open, witness_state.checkpoint) == (
+        heads_of(witness_state.outcomes)[-1],
         {},
         written.checkpoint,
     )
@@ -172,10 +172,10 @@ def test_a_new_policy_of_the_same_log_inherits_nothing() -> None:
 
 def test_a_policy_entry_settles_the_outcomes_before_it() -> None:
     second = HEIR.next(FOUNDERS)
-    ledger = append(heirs_ledger(), adoption(second), at=START)
-    assert (ledger.policy, ledger.opened, ledger.head) == (second.policy, {}, HEADS[3])
-    assert answer_to(ledger, adoption(second.next(FOUNDERS, seen=HEADS[2]))) == OUTCOMES
-    assert answer_to(ledger, adoption(second.next(FOUNDERS, seen=HEADS[3]))) == OK
+    witness_state = append(heirs_ledger(), adoption(second), at=START)
+    assert (witness_state.policy, witness_state.opened, witness_state.head) == (second.policy, {}, HEADS[3])
+    assert answer_to(witness_state, adoption(second.next(FOUNDERS, seen=HEADS[2]))) == OUTCOMES
+    assert answer_to(witness_state, adoption(second.next(FOUNDERS, seen=HEADS[3]))) == OK
 
 
 def test_a_new_root_moves_the_pin() -> None:
@@ -224,5 +224,9 @@ def test_a_new_log_may_drop_a_hold_that_has_ended(until: datetime, expected: str
 def test_a_new_log_has_a_new_tree_and_the_inherited_outcomes() -> None:
     head = heads_of([REVOKED, NEW])[-1]
     written = UncheckedLog(HEIR.next(FOUNDERS, log=NEXT_LOG, seen=head), START, inherited=[REVOKED, NEW])
-    ledger = append(heirs_ledger(), written.entries[0], at=START)
-    assert (ledger.checkpoint, ledger.outcomes, ledger.head) == (written.checkpoint, (REVOKED, NEW), head)
+    witness_state = append(heirs_ledger(), written.entries[0], at=START)
+    assert (witness_state.checkpoint, witness_state.outcomes, witness_state.head) == (
+        written.checkpoint,
+        (REVOKED, NEW),
+        head,
+    )

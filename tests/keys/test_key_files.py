@@ -45,7 +45,7 @@ def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_
     first = create_key_file(str(tmp_path / "key"), None)
     assert code_of(lambda: create_key_file(str(tmp_path / "key"), None)) == "usage.file"
     assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.passphrase"
-    assert [each.name for each in tmp_path.iterdir()] == ["key"]
+    assert [path.name for path in tmp_path.iterdir()] == ["key"]
     assert open_plain_key(tmp_path / "key").public == first.public
 
 

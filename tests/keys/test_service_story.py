@@ -44,7 +44,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     assert examined.exit
     assert "hv:story-ci/2 is sealed" in examined.text
     assert not any(
-        TOKEN.encode() in each.read_bytes() for each in team.directory.rglob("*") if each.is_file()
+        TOKEN.encode() in path.read_bytes() for path in team.directory.rglob("*") if path.is_file()
     )
 
 

@@ -109,8 +109,8 @@ def _changed(node: ast.expr) -> Iterator[ast.AST]:
         case ast.BoolOp() | ast.BinOp():
             yield from (_with(node, op=other()) for other in _OPERATORS.get(type(node.op), ()))
         case ast.Compare(ops=operators):
-            for index, each in enumerate(operators):
-                for other in _OPERATORS[type(each)]:
+            for index, cmpop in enumerate(operators):
+                for other in _OPERATORS[type(cmpop)]:
                     yield _with(node, ops=[*operators[:index], other(), *operators[index + 1 :]])
 
 

@@ -49,7 +49,7 @@ class MutantResult(IntEnum):
 def run_tests(module: Path) -> MutantResult:
     """Run the module's own tests first."""
     files = sorted(PROJECT.glob("tests/kernel/test_*.py"))
-    for file in sorted(files, key=lambda each: each.name != f"test_{module.name}"):
+    for file in sorted(files, key=lambda path: path.name != f"test_{module.name}"):
         try:
             tests = vars(import_module(f"tests.kernel.{file.stem}"))
         except Exception:
@@ -84,9 +84,9 @@ def import_all_but_the_kernel() -> None:
     for file in PROJECT.glob("tests/kernel/test_*.py"):
         import_module(f"tests.kernel.{file.stem}")
     for name in [
-        each
-        for each in sys.modules
-        if each.startswith(("quorumseal.kernel", "tests.kernel", "tests.harness"))
+        module
+        for module in sys.modules
+        if module.startswith(("quorumseal.kernel", "tests.kernel", "tests.harness"))
     ]:
         del sys.modules[name]
 
@@ -121,7 +121,7 @@ def main() -> int:
     )
     print(
         f"{len(chosen)} of {len(found)} mutants:",
-        ", ".join(f"{fates[each]} {each.name.lower()}" for each in MutantResult),
+        ", ".join(f"{fates[result]} {result.name.lower()}" for result in MutantResult),
     )
     print(f"tests killed {killed:.1%} of those that import")
     return 0 if killed >= (MIN_KILLED if options.deep else MIN_KILLED_OF_SAMPLE) else 1

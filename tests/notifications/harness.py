@@ -40,7 +40,7 @@ class FakeChannel:
         return name not in self.unknown
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
-        return [(each,) for each in names]
+        return [(name,) for name in names]
 
     def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
         if self.is_down or message.to[0] in self.full:
@@ -69,14 +69,16 @@ class NotificationHarness(OrgWithFindings):
         self.inbox.messages.clear()
         while self.courier.work():
             pass
-        subjects = {each.subject for each in self.inbox.messages}
+        subjects = {message.subject for message in self.inbox.messages}
         return {
-            subject: " ".join(sorted(each.to[0] for each in self.inbox.messages if each.subject == subject))
+            subject: " ".join(
+                sorted(message.to[0] for message in self.inbox.messages if message.subject == subject)
+            )
             for subject in subjects
         }
 
     def message(self, name: str) -> Message:
-        (found,) = (each for each in self.inbox.messages if name in each.to)
+        (found,) = (message for message in self.inbox.messages if name in message.to)
         return found
 
 
@@ -106,10 +108,10 @@ class FakeHost:
     def has_published(self, _: str) -> bool:
         return self.org.has_room
 
-    def recall(self, _: str, name: str) -> bytes | None:
+    def get_value(self, _: str, name: str) -> bytes | None:
         return self.papers.get(name)
 
-    def remember(self, _: str, name: str, data: bytes) -> None:
+    def put_value(self, _: str, name: str, data: bytes) -> None:
         self.papers[name] = data
 
     def report(self, _: str, about: str, trouble: UserFacingError | None) -> bool:

@@ -213,7 +213,7 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
             eventually(lambda: len(mail.mails) == 3)
             stop.set()
         service.join()
-    assert {each["Subject"] for each in mail.mails} == {
+    assert {message["Subject"] for message in mail.mails} == {
         "Decide on widget 1.0",
         "Decide on widget 2.0",
         "Decide on a new policy for acme",
@@ -228,6 +228,8 @@ def test_a_bundle_is_published_only_once_it_lies_in_every_place(tmp_path: Path) 
         assert not BundleWriter(served.writer, ()).has_published(asked.digest)
         served.witness()
         for places, expected in ((["web"], True), (["web", "blocked"], False)):
-            with closing(BundleWriter(served.writer, [tmp_path / each for each in places])) as publisher:
-                publisher.start()
-                assert publisher.has_published(asked.digest) == expected
+            with closing(
+                BundleWriter(served.writer, [tmp_path / place for place in places])
+            ) as bundle_writer:
+                bundle_writer.start()
+                assert bundle_writer.has_published(asked.digest) == expected

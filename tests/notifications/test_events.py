@@ -46,7 +46,7 @@ def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they
     asked = org.ask(notes=org.because("LURE"))
     assert org.told() == {"Decide on widget 1.0": "alice bob carol dan"}
     found = (
-        Finding(code=code, mark=Severity.ALARM, says="LURE", quotes=("LURE",))
+        Finding(code=code, mark=Severity.CRITICAL, says="LURE", quotes=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
     org.approve(asked, "alice", notes=org.found(*found, why="LURE"))

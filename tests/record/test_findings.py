@@ -9,8 +9,8 @@ from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, answer
 
 
-def many(count: int, mark: Severity) -> list[Finding]:
-    return [Finding(code=f"{mark}-{number}", mark=mark, says="x") for number in range(count)]
+def many(count: int, severity: Severity) -> list[Finding]:
+    return [Finding(code=f"{severity}-{number}", mark=severity, says="x") for number in range(count)]
 
 
 def test_findings_are_written_once_each_and_the_worst_first() -> None:
@@ -40,7 +40,7 @@ def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity
 
 def test_the_largest_findings_can_be_read() -> None:
     text = "\x01" * 200
-    largest = [replace(each, says=text, quotes=(text,) * 3) for each in many(40, Severity.ALARM)]
+    largest = [replace(finding, says=text, quotes=(text,) * 3) for finding in many(40, Severity.CRITICAL)]
     assert len(read_findings(write_findings(largest))) == 40
 
 

@@ -24,12 +24,12 @@ PEOPLE = "alice bob carol dan rita"
 
 
 def steps(record: ReleaseRecord) -> str:
-    return "; ".join(f"{each.do} {' '.join(each.who)}" for each in record.next)
+    return "; ".join(f"{step.do} {' '.join(step.who)}" for step in record.next)
 
 
 def steal_from_dan(org: OrgWithFindings) -> None:
     org.release(by="alice dan")
-    others = tuple(each for each in POLICY.signers if each.name != "dan")
+    others = tuple(signer for signer in POLICY.signers if signer.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
 
 
@@ -146,7 +146,7 @@ def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
     org.reject(org.reject(org.ask(), "alice"), "bob")
     org.reject(org.ask(), "rita")
     org.force("abort", {"ending": "rejected"}, org.ask())
-    assert [each.ended_by for each in org.record().requests] == [
+    assert [request.ended_by for request in org.record().requests] == [
         ("carol",),
         ("alice", "bob"),
         ("rita",),
@@ -169,7 +169,7 @@ def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
         "Our helper",
         ("carol", "dan"),
     )
-    assert [each.name for each in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
+    assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
     assert (record.verdict.alarms, record.verdict.until) == (1, START + 3 * DAY)
     assert record.awaits("dan")
     assert evidence.attachment not in digests_to_read([org.case(request)])
@@ -188,7 +188,7 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     org.reject(ratification, "rita")
     org.release(action="revoke")
     record = org.record()
-    assert [" ".join(filter(None, (each.who, each.what, each.wrote))) for each in record.timeline] == [
+    assert [" ".join(filter(None, (event.who, event.what, event.wrote))) for event in record.timeline] == [
         "rita asked for the break-glass",
         "alice approved the break-glass",
         "carol approved the break-glass",
@@ -213,8 +213,10 @@ def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None
     org = OrgWithFindings()
     request = org.approve(org.ask(), "alice", notes=org.found(BUILT))
     org.approve(request, "carol", notes=org.found(BUILT, SCRIPT))
-    assert [(each.finding.code, each.finding.mark, each.signed_by) for each in org.record().findings] == [
-        ("script", Severity.ALARM, ("carol",)),
+    assert [
+        (shared.finding.code, shared.finding.mark, shared.signed_by) for shared in org.record().findings
+    ] == [
+        ("script", Severity.CRITICAL, ("carol",)),
         ("built", Severity.CLAIM, ("alice", "carol")),
     ]
 
@@ -240,7 +242,7 @@ def test_a_calmer_second_approval_takes_no_warning_back() -> None:
 def test_one_member_cannot_add_findings_without_end() -> None:
     org = OrgWithFindings()
     for attempt in range(3):
-        flood = (Finding(code=f"c{attempt}-{each}", mark=Severity.ALARM, says="x") for each in range(40))
+        flood = (Finding(code=f"c{attempt}-{each}", mark=Severity.CRITICAL, says="x") for each in range(40))
         org.reject(org.approve(org.ask(), "alice", notes=org.found(*flood)), "rita")
     assert len(org.record().findings) == 40
 
@@ -257,7 +259,7 @@ def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
     if fate == "changed":
         org.attachments[digest] = org.attachments[org.found()["findings"]]
     record = org.record()
-    assert [each.finding for each in record.findings] == [MISSING_FINDINGS]
+    assert [shared.finding for shared in record.findings] == [MISSING_FINDINGS]
     assert record.requests[0].seats[0].signed[0].despite == ("findings-missing",)
 
 

@@ -73,16 +73,16 @@ def trust_dates_in_the_log(patch: pytest.MonkeyPatch) -> None:
 
 def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
     """A policy that removes no key waits for open requests, and ``policy sign`` succeeds nevertheless."""
-    fixed_adopt = CoordinatorStateMachine.adopt
+    fixed_adopt = CoordinatorStateMachine.adopt_policy
 
     def adopt(self: CoordinatorStateMachine, proposal: Proposal) -> None:
         old, policy = self.state, proposal.policy
-        if old is not None and old.open and policy.log.origin == old.policy.log.origin:
+        if old is not None and old.open_ceremonies and policy.log.origin == old.policy.log.origin:
             kept_keys = listed_keys(policy, proposal.root or old.root)
             require(not listed_keys(old.policy, old.root) <= kept_keys, "proposal.waiting")
         fixed_adopt(self, proposal)
 
-    patch.setattr(CoordinatorStateMachine, "adopt", adopt)
+    patch.setattr(CoordinatorStateMachine, "adopt_policy", adopt)
     patch.setattr(proposals, "_check_removed_by", lambda *_: None)
 
 
@@ -91,8 +91,8 @@ def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     fixed_adopted = state._adopted
 
     def adopted(*arguments: Any) -> state.StagedEntry:
-        folded = fixed_adopted(*arguments)
-        return replace(folded, state=replace(folded.state, blocked=frozenset()))
+        staged = fixed_adopted(*arguments)
+        return replace(staged, state=replace(staged.state, blocked=frozenset()))
 
     patch.setattr(state, "_adopted", adopted)
 
@@ -111,7 +111,11 @@ def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
     """An approval can be renewed although a later request ended. This design was rejected, too."""
 
     def since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
-        return [case for case in cases if case.is_interrupted or not case.ending]
+        return [
+            ceremony_state
+            for ceremony_state in cases
+            if ceremony_state.is_interrupted or not ceremony_state.ending
+        ]
 
     patch.setattr(renewal, "_since_last_ending", since_last_ending)
 

@@ -17,7 +17,7 @@ from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key, secret
 
 IMAGE = replace(subject("widget-image", b"manifest"), uri="oci://registry.acme.example/widget:1.0")
-RULES = tuple(replace(each, products=names("widget gadget")) for each in POLICY.rules)
+RULES = tuple(replace(rule, products=names("widget gadget")) for rule in POLICY.rules)
 
 
 def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:

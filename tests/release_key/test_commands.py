@@ -16,8 +16,8 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from quorumseal_addons.release_key.signing_protocol import SignResponse as Signed
@@ -29,7 +29,7 @@ from tests.keys import ssh
 from tests.release_key.harness import RULES
 
 CREATE = "release-key create --product widget --trust trust.json --json"
-PLAN = write_plan(plan_of(ROOT, replace(POLICY, rules=RULES)))
+PLAN = write_policy_config(plan_of(ROOT, replace(POLICY, rules=RULES)))
 MANUAL = Path(__file__).resolve().parents[2] / "docs/manuals/release-key.md"
 Run = Callable[..., CommandResult]
 
@@ -47,7 +47,9 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
 
 
 def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> CommandResult:
-    org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
+    org = InMemoryOrg(
+        at=now() - 60 * MINUTE, release_keys=read_policy_config(PLAN + setup["policy"]).release_keys
+    )
     asked = org.release(**changes)
     command = tomllib.loads(setup["settings"])["release_key"]["command"]
     question = SignRequest(bundle=org.bundle(asked), status=org.status_file())

@@ -27,7 +27,7 @@ from tests.harness.keys import secret
 from tests.release_key.harness import listing
 
 pytestmark = pytest.mark.slow
-WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
+WITHOUT_DAN = tuple(signer for signer in POLICY.signers if signer.name != "dan")
 
 
 class Site:
@@ -48,7 +48,7 @@ class Site:
 
     def change(self, **changes: Any) -> None:
         proposal = self.served.propose(**changes)
-        self.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        self.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
         self.served.witness()
 
     def release(self, by: str = "alice dan") -> Request:
@@ -61,17 +61,17 @@ class Site:
         ReleaseExporter(
             self.host,
             "signatures",
-            publish=lambda case: self.host.put_beside(
-                "signatures", case.release, delivery.make_files(self.host, case)
+            publish=lambda ceremony_state: self.host.put_beside(
+                "signatures", ceremony_state.release, delivery.make_files(self.host, ceremony_state)
             ),
-            withdraw=lambda case: self.host.put_beside("signatures", case.release, {}),
+            withdraw=lambda ceremony_state: self.host.put_beside("signatures", ceremony_state.release, {}),
             edition=delivery.edition_of,
         ).work(threading.Event())
-        return {each.name: each.read_bytes() for each in self.directory.glob("web/widget@1.0.signatures/*")}
+        return {path.name: path.read_bytes() for path in self.directory.glob("web/widget@1.0.signatures/*")}
 
     @property
     def troubles(self) -> str:
-        return " ".join(each.reason for each in self.publisher.obstacles())
+        return " ".join(error.reason for error in self.publisher.obstacles())
 
 
 @pytest.fixture

@@ -116,7 +116,7 @@ class Site:
 
 def unpack_answer() -> dict[str, bytes]:
     with tarfile.open("answer") as packed:
-        files = {each.name: (packed.extractfile(each) or io.BytesIO()).read() for each in packed}
+        files = {info.name: (packed.extractfile(info) or io.BytesIO()).read() for info in packed}
     for name, content in files.items():
         Path("signed", name).parent.mkdir(parents=True, exist_ok=True)
         Path("signed", name).write_bytes(content)
@@ -349,7 +349,7 @@ def restate(label: str, version: str = "1.0") -> Callable[[Site, Request], objec
 
 
 def revoke_key(site: Site, _: Request) -> None:
-    site.org.change(release_keys=(), revoked_keys=revoked_keys("release", site.org.state.ledger.head))
+    site.org.change(release_keys=(), revoked_keys=revoked_keys("release", site.org.state.witness_state.head))
 
 
 def replace_key(site: Site, _: Request) -> None:
@@ -359,8 +359,8 @@ def replace_key(site: Site, _: Request) -> None:
 
 def leave_a_file_out(site: Site, asked: Request) -> None:
     """A thief's statement.  All that is left is unchanged, so the quorum would seem to vouch for it."""
-    for each in Path("signed/docs").iterdir():
-        each.unlink()
+    for path in Path("signed/docs").iterdir():
+        path.unlink()
     Path("signed/widget.exe").write_bytes(EXE[1])
     Path("signed", STATEMENT).write_bytes(write_statement(asked, [subject(*EXE)], site.key))
 
@@ -436,8 +436,8 @@ def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: S
 def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_error(site: Site) -> None:
     site.list_key_file()
     with tarfile.open(fileobj=io.BytesIO(site.pack(site.release()))) as packed:
-        for each in packed:
-            packed.extract(each, "dist" if each.name in FILES else ".", filter="data")
+        for info in packed:
+            packed.extract(info, "dist" if info.name in FILES else ".", filter="data")
     Path("ssh").write_text(f"#!/bin/sh\nexec {sys.executable} -m quorumseal release-key sign . --script sign")
     Path("ssh").chmod(0o700)
     step = yaml.safe_load(EXAMPLE.read_text())["jobs"]["publish"]["steps"][-2]

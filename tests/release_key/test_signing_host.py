@@ -20,7 +20,7 @@ from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg
 from tests.release_key.harness import IMAGE, RULES, ReleaseKeyHarness, listing
 
-WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
+WITHOUT_DAN = tuple(signer for signer in POLICY.signers if signer.name != "dan")
 
 
 @pytest.fixture
@@ -127,8 +127,8 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
     assert error(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
     org.wait(121 * MINUTE)
     assert error(keeper, keeper.question(asked)) == "status.stale"
-    with org.step() as step:
-        step.renew_status(60 * MINUTE)
+    with org.step() as state_machine:
+        state_machine.refresh_status(60 * MINUTE)
     assert error(keeper, keeper.question(asked)) == "status.stale"
     org.look()
     assert keeper.sign(keeper.question(asked))

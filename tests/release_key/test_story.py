@@ -41,8 +41,8 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
     eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
-    for each in (team.machine("keeper") / "quorumseal-release-key").glob("acme.*"):
-        team.give("consumer", each)
+    for path in (team.machine("keeper") / "quorumseal-release-key").glob("acme.*"):
+        team.give("consumer", path)
     script = "\n".join([*checks[-3:], compare[-1]])
     environment = {"PATH": "/usr/bin:/bin", "GNUPGHOME": str(downloads)}
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)

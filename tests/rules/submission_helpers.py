@@ -11,7 +11,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.admission import admit
+from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.statements import read_statement
 from tests.harness.documents import approval, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg
@@ -31,7 +31,9 @@ def attempt(
 
 
 def sends(org: InMemoryOrg, envelope: Envelope, by: Key) -> str:
-    foreseen = answer(admit, read_statement(envelope.payload), by, org.state, org.store, at=org.now)
+    foreseen = answer(
+        check_admissible, read_statement(envelope.payload), by, org.state, org.store, at=org.now
+    )
     assert attempt(org, org.submit, envelope) == foreseen
     return foreseen
 
@@ -67,7 +69,9 @@ def org_releasing(**changes: Any) -> InMemoryOrg:
 
 def verdict(org: InMemoryOrg, asked: Request) -> str:
     """Return what ``verify`` says of a release, with the newest status."""
-    files = tuple(ArtifactFile(path=each.name, sha256=each.digest.sha256) for each in asked.artifacts)
+    files = tuple(
+        ArtifactFile(path=subject.name, sha256=subject.digest.sha256) for subject in asked.artifacts
+    )
     status = open_status(org.status_file(), org.trust)
     return answer(
         verify,

@@ -8,7 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Statement
 from quorumseal.rules import admission
-from quorumseal.rules.admission import admit
+from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Evidence, RequestNotes
 from tests.harness.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
@@ -84,7 +84,7 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
     org = InMemoryOrg()
 
     def foresee(draft: Statement, by: str = "rita") -> str:
-        return answer(admit, draft, key(by), org.state, org.store, at=org.now)
+        return answer(check_admissible, draft, key(by), org.state, org.store, at=org.now)
 
     assert foresee(org.draft(), "alice") == "key.unlisted"
     assert foresee(org.draft(artifacts=())) == MALFORMED
@@ -98,7 +98,9 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
 def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
     org = InMemoryOrg()
     said = org.submit(approval("alice", org.ask(), org.now, ROLES))
-    assert answer(admit, said, key("alice"), org.state, org.store, at=org.now) == "statement.repeated"
+    assert (
+        answer(check_admissible, said, key("alice"), org.state, org.store, at=org.now) == "statement.repeated"
+    )
 
 
 def test_a_request_under_an_earlier_policy_must_be_signed_again() -> None:

@@ -26,7 +26,7 @@ def attached(size: int) -> Attachment:
 
 
 def asking(reason: Attachment, *evidence: Attachment) -> Statement:
-    files = tuple(Evidence(name="scan", attachment=each.digest) for each in evidence)
+    files = tuple(Evidence(name="scan", attachment=attachment.digest) for attachment in evidence)
     notes = RequestNotes(deadline=START, reason=reason.digest, evidence=files)
     return request("rita", POLICY, START, notes=notes.to_json())
 
@@ -47,7 +47,7 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
         KeyBlock(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
     ]
     silent = [no, replace(no, notes={"reason": 1}), Reminder(signer="bob", signed_at=START, request=FOREIGN)]
-    assert [attachments_of(each) for each in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
+    assert [attachments_of(statement) for statement in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
 
 
 @for_each_row(

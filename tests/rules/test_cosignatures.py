@@ -24,15 +24,15 @@ def cosigns(org: InMemoryOrg, note: bytes) -> str:
     size = org.state.size
 
     def send() -> None:
-        with org.step() as step:
-            step.cosign(note)
+        with org.step() as state_machine:
+            state_machine.add_cosignature(note)
 
     code = attempt(org, send)
     return "needless" if code == OK and org.state.size == size else code
 
 
 def awaited(org: InMemoryOrg) -> list[str]:
-    return [name for name in (*FOUNDERS.split(), "dan") if org.state.awaits_witness(f"acme/{name}")]
+    return [name for name in (*FOUNDERS.split(), "dan") if org.state.needs_cosignature_from(f"acme/{name}")]
 
 
 def test_a_threshold_of_witnesses_publishes_whenever_each_looks() -> None:
@@ -103,7 +103,7 @@ def test_without_any_witness_the_state_does_not_grow() -> None:
     for day in range(20):
         org.release(str(day), witness="")
         org.wait(DAY)
-    assert len(org.state.witnessing.commits) == 6
+    assert len(org.state.cosignatures.commits) == 6
 
 
 @for_each_row(
@@ -162,7 +162,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
         made = make_status(org.state, org.store, org.prove, at=org.now)
         return len(made[1].recent) if made else -1
 
-    assert [verdict(org, each) for each in releases] == [
+    assert [verdict(org, request) for request in releases] == [
         "release.revoked",
         "release.held",
         "release.revoked",
@@ -199,7 +199,9 @@ def test_a_publisher_finds_each_new_bundle_also_out_of_order() -> None:
     org.release("6", witness="")
 
     def since(position: int) -> str:
-        return "".join(each.request.version for each in witnessed_since(org.store, position))
+        return "".join(
+            ceremony_state.request.version for ceremony_state in witnessed_since(org.store, position)
+        )
 
     assert (since(0), since(bookmark), since(org.state.size)) == ("12345", "35", "")
 

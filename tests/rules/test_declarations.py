@@ -25,7 +25,7 @@ def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[
     org = InMemoryOrg()
     asked = org.ask("ci", on_behalf_of="rita")
     answers = [
-        declares(org, Extension, by, request=asked.digest, deadline=org.now + each * DAY) for each in days
+        declares(org, Extension, by, request=asked.digest, deadline=org.now + day * DAY) for day in days
     ]
     assert answers == [OK] * (len(days) - 1) + [expected]
 
@@ -66,4 +66,4 @@ def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy(
         org.wait(MINUTE)
         answers.append(declares(org, Report, by, request=about.digest, text=FOREIGN))
     assert answers == ["report.needless", "report.not_allowed", OK, OK, OK, "report.too_many", OK]
-    assert [each.signer for each in org.case(urgent).declarations(Report)] == ["alice"] * 3 + ["bob"]
+    assert [report.signer for report in org.case(urgent).declarations(Report)] == ["alice"] * 3 + ["bob"]

@@ -10,8 +10,8 @@ from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules.cosignatures import open_sighting
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Reminder, Report
-from quorumseal.rules.proposals import Enrollment, check_follows, open_enrollment
-from quorumseal.rules.state import advance, begin, read_snapshot, write_snapshot
+from quorumseal.rules.proposals import Enrollment, check_valid_successor, open_enrollment
+from quorumseal.rules.state import append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.rules.state_machine import MAX_PAYLOAD_BYTES
 from quorumseal.rules.statements import find_decided_request
 from tests.harness.documents import DAY, MINUTE, START, rejection, revoked_keys, sign, signer
@@ -49,7 +49,7 @@ def test_a_proposal_that_revokes_a_key_of_its_own_root_is_refused_before_anybody
     org = InMemoryOrg()
     root = replace(ROOT, signers=(*ROOT.signers, signer("old", "root")))
     proposal = org.propose("", root, revoked_keys=revoked_keys("old"))
-    assert answer(check_follows, proposal, org.state, org.store) == "policy.invalid"
+    assert answer(check_valid_successor, proposal, org.state, org.store) == "policy.invalid"
 
 
 def test_a_proposal_that_reuses_the_name_of_an_earlier_log_is_refused_before_anybody_signs() -> None:
@@ -57,7 +57,7 @@ def test_a_proposal_that_reuses_the_name_of_an_earlier_log_is_refused_before_any
     first_log = org.state.policy.log
     org.change(log=witnessed_log(origin="log.acme.example/2"))
     proposal = org.propose("", log=first_log)
-    assert answer(check_follows, proposal, org.state, org.store) == "log.origin"
+    assert answer(check_valid_successor, proposal, org.state, org.store) == "log.origin"
 
 
 def test_a_policy_is_not_logged_if_its_entry_would_be_too_large_for_readers(
@@ -72,7 +72,7 @@ def test_a_policy_is_not_logged_if_its_entry_would_be_too_large_for_readers(
 
 def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a_policy() -> None:
     status, store = InMemoryOrg().store.entries[1].entry, MemoryStore()
-    assert answer(begin, status, store, pinned=None, at=START) == "log.policy"
+    assert answer(start_log, status, store, pinned=None, at=START) == "log.policy"
     assert not store.entries
 
 
@@ -89,13 +89,13 @@ def test_a_note_counts_only_if_it_names_no_previous_entry(previous: str | None, 
         previous=previous,
         body=sign(reminder, "rita").to_json(),
     )
-    state = advance(org.state, note, org.store, at=org.now)
-    assert len(state.open[request.digest].declared) == counted
+    state = append_entry(org.state, note, org.store, at=org.now)
+    assert len(state.open_ceremonies[request.digest].declared) == counted
 
 
 def test_a_snapshot_is_refused_if_the_store_has_two_beginnings_for_its_log() -> None:
     org = InMemoryOrg()
-    begin(org.store.entries[0].entry, org.store, pinned=None, at=START)
+    start_log(org.store.entries[0].entry, org.store, pinned=None, at=START)
     assert answer(read_snapshot, write_snapshot(org.state), org.store) == MALFORMED
 
 

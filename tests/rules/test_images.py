@@ -19,7 +19,7 @@ def test_an_image_comes_before_its_platforms_and_nothing_else_below_it_is_one() 
     images = [artifact(f"{name}{end}", f"r.example/{name}:1") for name in names for end in ("", "/linux")]
     file = artifact("acme/widget/build-info.json")
     found = images_in([file, *reversed(images)])
-    assert [(each.name, [*each.subjects]) for each in found] == [
+    assert [(image.name, [*image.subjects]) for image in found] == [
         (names[0], images[:2]),
         (names[1], images[2:]),
     ]

@@ -30,14 +30,14 @@ def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
     engineers: int, turns: tuple[str, ...], approved: str, asked: str
 ) -> None:
     org = org_of(engineers, turns)
-    case = org.case(org.approve(org.ask(), approved))
-    assert who_is_asked(case, org.state) == set(asked.split())
+    ceremony_state = org.case(org.approve(org.ask(), approved))
+    assert who_is_asked(ceremony_state, org.state) == set(asked.split())
 
 
 def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
     org = org_of(1)
-    case = org.case(org.ask())
-    link = f"https://approve.acme.example/#{case.request.digest[7:]}/pia"
-    assert [find_passkey_link(each, case, org.state) for each in ("pia", "alice")] == [link, None]
+    ceremony_state = org.case(org.ask())
+    link = f"https://approve.acme.example/#{ceremony_state.request.digest[7:]}/pia"
+    assert [find_passkey_link(each, ceremony_state, org.state) for each in ("pia", "alice")] == [link, None]
     org.block("pia", "alice bob")
-    assert find_passkey_link("pia", case, org.state) is None
+    assert find_passkey_link("pia", ceremony_state, org.state) is None

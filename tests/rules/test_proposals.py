@@ -14,11 +14,11 @@ from quorumseal.rules.policy_settings import AgentKey
 from quorumseal.rules.proposals import (
     Enrollment,
     awaited_signers,
-    check_follows,
+    build_signed_policy,
+    check_valid_successor,
     merge_proposals,
     open_enrollment,
     sign_proposal,
-    signed_policy_of,
 )
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.documents import START, need, revoked_keys, sign, signer
@@ -134,12 +134,14 @@ def test_a_proposal_is_adopted_only_if_work_can_go_on_under_it(
 
 
 def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
-    step = CoordinatorStateMachine(None, MemoryStore(), at=START)
+    state_machine = CoordinatorStateMachine(None, MemoryStore(), at=START)
     assert awaited_signers(founding(by="alice bob dan"), None) == ("carol",)
-    assert answer(step.adopt, founding(by="alice bob")) == "proposal.unsigned"
-    assert answer(step.adopt, replace(founding(), root_payload=None)) == "proposal.root"
-    assert answer(step.adopt, founding(replace(ROOT, previous=FOREIGN))) == "proposal.stale"
-    assert answer(signed_policy_of, founding(replace(ROOT, quorum=(need("root", 4),))), None) == "root.quorum"
+    assert answer(state_machine.adopt_policy, founding(by="alice bob")) == "proposal.unsigned"
+    assert answer(state_machine.adopt_policy, replace(founding(), root_payload=None)) == "proposal.root"
+    assert answer(state_machine.adopt_policy, founding(replace(ROOT, previous=FOREIGN))) == "proposal.stale"
+    assert (
+        answer(build_signed_policy, founding(replace(ROOT, quorum=(need("root", 4),))), None) == "root.quorum"
+    )
 
 
 def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None:
@@ -281,7 +283,9 @@ def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: 
     inherited = org.propose(log=NEW_LOG).inherited[kept]
     proposal = replace(org.propose(log=NEW_LOG, seen=heads_of(inherited)[-1]), inherited=inherited)
     assert (
-        answer(check_follows, proposal, org.state, org.store) == attempt(org, org.adopt, proposal) == expected
+        answer(check_valid_successor, proposal, org.state, org.store)
+        == attempt(org, org.adopt, proposal)
+        == expected
     )
 
 

@@ -10,8 +10,8 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import labelled_cases
 from quorumseal.rules.notes import Extension
 from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
-from quorumseal.rules.state_machine import next_change
-from quorumseal.rules.termination import find_ending
+from quorumseal.rules.state_machine import next_timer_at
+from quorumseal.rules.termination import find_end_reason
 from quorumseal.rules.validity import Validity, standing_of
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg
@@ -25,7 +25,7 @@ PEOPLE = ("alice", "bob", "bob/phone", "carol", "dan", "dan/spare", "rita")
 def act(org: InMemoryOrg, chance: Random) -> None:
     by, action = chance.choice(PEOPLE), chance.choice(["release", "release", "break-glass", "hold", "revoke"])
     files = (subject(content=chance.choice([b"a", b"b", b"c", b"d"])),)
-    known = frozenset(each.commit for each in revocations_of(org.state, org.store))
+    known = frozenset(outcome.commit for outcome in revocations_of(org.state, org.store))
     lifts = known if action == "release" and chance.random() < 0.5 else frozenset()
     acts: list[tuple[float, Callable[[], object]]] = [
         (10, lambda: asks(org, by, action, chance.choice("123"), artifacts=files, lifts=lifts)),
@@ -34,8 +34,8 @@ def act(org: InMemoryOrg, chance: Random) -> None:
         (0.2, lambda: attempt(org, org.block, chance.choice(["carol", "dan"]), by)),
         (0.2, lambda: attempt(org, org.change)),
     ]
-    if org.state.open:
-        asked = chance.choice(list(org.state.open.values())).request
+    if org.state.open_ceremonies:
+        asked = chance.choice(list(org.state.open_ceremonies.values())).request
         acts += [
             (25, lambda: approves(org, asked, by)),
             (2, lambda: rejects(org, asked, by)),
@@ -53,17 +53,22 @@ def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(see
         org.wait(MINUTE)
         act(org, chance)
         state = org.state
-        assert not any(find_ending(each, state, org.store, at=org.now) for each in state.open.values())
-        assert org.now < next_change(state)
+        assert not any(
+            find_end_reason(ceremony_state, state, org.store, at=org.now)
+            for ceremony_state in state.open_ceremonies.values()
+        )
+        assert org.now < next_timer_at(state)
     assert read_snapshot(write_snapshot(org.state), org.store) == org.state
 
     org.look("alice")
     released = labelled_cases(org.store, index_keys.released("widget"))
     assert released
     unrevoked = set()
-    for case in released:
-        condition = standing_of(case, org.state, org.store, at=org.now).condition
-        assert not case.is_witnessed or (verdict(org, case.request) == OK) == (condition is Validity.GOOD)
+    for ceremony_state in released:
+        condition = standing_of(ceremony_state, org.state, org.store, at=org.now).condition
+        assert not ceremony_state.is_witnessed or (verdict(org, ceremony_state.request) == OK) == (
+            condition is Validity.GOOD
+        )
         if condition is not Validity.REVOKED:
-            unrevoked.add((case.request.version, case.request.artifacts))
+            unrevoked.add((ceremony_state.request.version, ceremony_state.request.artifacts))
     assert len(unrevoked) == len({version for version, _ in unrevoked})

@@ -160,7 +160,7 @@ def without_dans_key(good_until: str) -> dict[str, Any]:
 
 def test_nothing_is_renewed_after_a_policy_made_a_release_of_the_product_void() -> None:
     org = InMemoryOrg()
-    good_until = org.state.ledger.head
+    good_until = org.state.witness_state.head
     org.release("0.8", by="bob dan")
     org.release("0.9")
     request, original = interrupt(org, **without_dans_key(good_until))
@@ -181,7 +181,7 @@ def test_nothing_is_renewed_after_a_release_of_the_product_was_stopped(action: s
 def test_a_revoked_key_that_makes_no_release_void_does_not_prevent_renewal() -> None:
     org = InMemoryOrg()
     org.release("0.8", by="bob dan")
-    good_until = org.state.ledger.head
+    good_until = org.state.witness_state.head
     org.release("0.9")
     request, original = interrupt(org, **without_dans_key(good_until))
     assert approves(org, org.resume(request), "alice", "engineering", notes={"renews": original}) == OK
@@ -189,7 +189,7 @@ def test_a_revoked_key_that_makes_no_release_void_does_not_prevent_renewal() -> 
 
 def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_void() -> None:
     org = InMemoryOrg()
-    good_until = org.state.ledger.head
+    good_until = org.state.witness_state.head
     org.release(by="bob dan")
     request = org.approve(org.ask("rita", "revoke"), "alice")
     original = org.case(request).ceremony.decisions[0].decision.digest

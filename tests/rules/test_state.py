@@ -18,16 +18,16 @@ from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Extension, KeyBlock, Reminder, Unreadable
 from quorumseal.rules.policies import all_logs, all_policies, load_policy
 from quorumseal.rules.policy_settings import agent_keys_of
-from quorumseal.rules.proposals import signed_policy_of
+from quorumseal.rules.proposals import build_signed_policy
 from quorumseal.rules.state import (
     LogState,
-    advance,
-    begin,
+    append_entry,
     outcomes_of,
     read_snapshot,
+    start_log,
     write_snapshot,
 )
-from quorumseal.rules.state_machine import has_arrived
+from quorumseal.rules.state_machine import is_logged
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
@@ -54,9 +54,9 @@ def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(d
         for line in (directory / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
             entry = read_entry(line)
             state = reread(
-                advance(state, entry, store, at=at)
+                append_entry(state, entry, store, at=at)
                 if state
-                else begin(entry, store, pinned=told["root"], at=at),
+                else start_log(entry, store, pinned=told["root"], at=at),
                 store,
             )
     except QuorumsealError as error:
@@ -84,14 +84,14 @@ def busy_org() -> InMemoryOrg:
 
 def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
     org, store = busy_org(), MemoryStore()
-    first, *others = (each.entry for each in org.store.entries)
-    state = begin(first, store, pinned=None, at=org.now)
+    first, *others = (stored.entry for stored in org.store.entries)
+    state = start_log(first, store, pinned=None, at=org.now)
     assert org.state.root.digest not in state.signed.root_digests
     for entry in others:
-        state = advance(state, entry, store, at=org.now)
+        state = append_entry(state, entry, store, at=org.now)
     assert org.state.root.digest in state.signed.root_digests
     assert reread(state, store) == org.state
-    assert (state.ledger.outcomes, state.ledger.opened) == ((), {})
+    assert (state.witness_state.outcomes, state.witness_state.opened) == ((), {})
     assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"
     assert (
         answer(
@@ -105,29 +105,32 @@ def test_a_history_finds_releases_policies_and_logs() -> None:
     store = busy_org().store
     newest = newest_releases(store, 3)
     assert [each[1:] for each in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
-    assert [each[2] for each in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
+    assert [release[2] for release in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
         "2.0",
         "1.0",
     ]
-    assert [each.request.action for each in cases_of(store, "widget", "1.0")] == ["release", "revoke"]
+    assert [ceremony_state.request.action for ceremony_state in cases_of(store, "widget", "1.0")] == [
+        "release",
+        "revoke",
+    ]
     policies = all_policies(store)
-    assert [len(each.root.signers) for each in policies] == [3, 2, 2]
+    assert [len(policy.root.signers) for policy in policies] == [3, 2, 2]
     assert all_logs(store) == [policies[0], load_policy(store, policies[2].policy.digest)]
 
 
 def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
     true = InMemoryOrg().state.root.digest
     posing = UncheckedLog(PolicyFixture.found(replace(ROOT, previous=true), POLICY, "alice bob"), START)
-    assert answer(begin, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
+    assert answer(start_log, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
 
 
 def test_no_origin_is_used_twice() -> None:
     org = InMemoryOrg()
     org.change(log=witnessed_log(origin="log.acme.example/2"))
     back = org.propose(log=witnessed_log())
-    body = PolicyEntryBody(signed=signed_policy_of(back, org.state), inherited=()).to_json()
+    body = PolicyEntryBody(signed=build_signed_policy(back, org.state), inherited=()).to_json()
     entry = Entry(type=EntryType.POLICY, at=START, policy=back.policy.digest, body=body)
-    assert attempt(org, advance, org.state, entry, org.store, at=START) == "log.origin"
+    assert attempt(org, append_entry, org.state, entry, org.store, at=START) == "log.origin"
     assert attempt(org, org.adopt, back) == "log.origin"
 
 
@@ -135,7 +138,7 @@ def test_unreadable_settings_stop_no_witness() -> None:
     first = UncheckedLog(
         PolicyFixture.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
-    state = begin(first, MemoryStore(), pinned=None, at=START)
+    state = start_log(first, MemoryStore(), pinned=None, at=START)
     assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
 
 
@@ -163,8 +166,8 @@ def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for
         (sign(block, "carol"), asked),
     ):
         org.force("note", envelope.to_json(), about)
-        assert not has_arrived(envelope, org.store)
-    assert replace(org.state, ledger=before.ledger) == before
+        assert not is_logged(envelope, org.store)
+    assert replace(org.state, witness_state=before.witness_state) == before
     assert len(org.store.find(index_keys.ceremony(asked.digest))) == 1
 
 
@@ -192,7 +195,7 @@ def test_a_vetoed_request_does_not_open_again() -> None:
     org.wait(DAY)
     assert attempt(org, org.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
     assert attempt(org, org.submit, sign(asked, "rita")) == OK
-    assert not org.state.open
+    assert not org.state.open_ceremonies
 
 
 def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:

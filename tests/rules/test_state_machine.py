@@ -13,21 +13,21 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.cosignatures import CosignatureTracker
 from quorumseal.rules.log_store import MemoryStore, StoredEntry
 from quorumseal.rules.notes import Reminder
-from quorumseal.rules.state_machine import CoordinatorStateMachine, has_arrived, next_change
+from quorumseal.rules.state_machine import CoordinatorStateMachine, is_logged, next_timer_at
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, sign
 from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.kernel.results import TICK, answer
 
 
 def written(org: InMemoryOrg, start: int = 0) -> str:
-    return " ".join(each.entry.type for each in org.store.entries[start:])
+    return " ".join(stored.entry.type for stored in org.store.entries[start:])
 
 
 def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
     org = InMemoryOrg()
     org.release()
     assert written(org) == "policy status statement statement statement commit status note"
-    assert next_change(org.state) == org.now + DAY
+    assert next_timer_at(org.state) == org.now + DAY
     org.wait(DAY - TICK)
     assert written(org, 8) == ""
     org.wait(TICK)
@@ -40,7 +40,7 @@ def test_a_status_is_logged_hourly_only_if_a_machine_is_a_witness(
 ) -> None:
     org = InMemoryOrg(log=witnessed_log(witnesses))
     for size in (2, 3):
-        assert next_change(org.state) == org.now + interval
+        assert next_timer_at(org.state) == org.now + interval
         org.wait(interval - TICK)
         assert written(org, size) == ""
         org.wait(TICK)
@@ -51,9 +51,9 @@ def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
     org, written = InMemoryOrg(), []
     for minutes in (59, 1, 0):
         org.wait(minutes * MINUTE)
-        with org.step() as step:
-            step.renew_status(60 * MINUTE)
-        written.append(sum(each.entry.type == "status" for each in org.store.entries))
+        with org.step() as state_machine:
+            state_machine.refresh_status(60 * MINUTE)
+        written.append(sum(stored.entry.type == "status" for stored in org.store.entries))
     assert written == [1, 2, 2]
 
 
@@ -61,11 +61,11 @@ def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
     org = InMemoryOrg()
     asked = org.ask()
     envelope = approval("carol", asked, org.now, ROLES)
-    assert not has_arrived(envelope, org.store)
+    assert not is_logged(envelope, org.store)
     first = org.submit(envelope)
     org.approve(asked, "alice")
     size = org.state.size
-    assert (org.submit(envelope), org.state.size, has_arrived(envelope, org.store)) == (
+    assert (org.submit(envelope), org.state.size, is_logged(envelope, org.store)) == (
         first,
         size,
         True,
@@ -82,9 +82,13 @@ def test_the_instant_has_milliseconds_and_never_goes_back() -> None:
 
 
 def test_nothing_is_written_before_the_founding() -> None:
-    step = CoordinatorStateMachine(None, store := MemoryStore(), at=START)
-    step.settle()
-    assert answer(step.submit, sign(InMemoryOrg().draft(), "rita")) == answer(step.cosign, b"") == "log.empty"
+    state_machine = CoordinatorStateMachine(None, store := MemoryStore(), at=START)
+    state_machine.process_timers()
+    assert (
+        answer(state_machine.submit, sign(InMemoryOrg().draft(), "rita"))
+        == answer(state_machine.add_cosignature, b"")
+        == "log.empty"
+    )
     assert not store.entries
 
 
@@ -123,5 +127,5 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
 
 def test_a_status_is_due_at_once_in_a_log_that_has_none() -> None:
     org = InMemoryOrg()
-    without_status = replace(org.state, witnessing=CosignatureTracker())
-    assert next_change(without_status) == org.now
+    without_status = replace(org.state, cosignatures=CosignatureTracker())
+    assert next_timer_at(without_status) == org.now

@@ -6,8 +6,8 @@ from typing import Any
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import RequestNotes
 from quorumseal.rules.pending_approvers import who_could_veto, whose_turn
-from quorumseal.rules.state_machine import next_change
-from quorumseal.rules.termination import find_ending
+from quorumseal.rules.state_machine import next_timer_at
+from quorumseal.rules.termination import find_end_reason
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, need, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.table_tests import for_each_row
@@ -55,7 +55,7 @@ def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
     ):
         asked = org.ask()
         org.wait(end - org.now - TICK)
-        assert (org.case(asked).ending, next_change(org.state)) == (None, end)
+        assert (org.case(asked).ending, next_timer_at(org.state)) == (None, end)
         org.wait(TICK)
         assert (org.case(asked).ending, org.case(asked).ended_at) == (EndReason.EXPIRED, end)
 
@@ -65,7 +65,7 @@ def test_approvals_that_a_coordinator_took_after_the_deadline_commit_nothing() -
     asked = org.approve(org.ask(), "alice")
     org.now += 3 * DAY
     org.force("statement", approval("carol", asked, org.now, ROLES).to_json(), asked)
-    assert find_ending(org.case(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
+    assert find_end_reason(org.case(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
 
 
 def test_the_first_commit_ends_the_other_requests_for_its_version() -> None:
@@ -77,7 +77,7 @@ def test_the_first_commit_ends_the_other_requests_for_its_version() -> None:
     )
     later = org.ask("bob", version="2.0")
     org.release()
-    assert [org.case(each).ending for each in (*others, later)] == [EndReason.SUPERSEDED] * 3 + [None]
+    assert [org.case(request).ending for request in (*others, later)] == [EndReason.SUPERSEDED] * 3 + [None]
 
 
 def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None:
@@ -99,7 +99,7 @@ def test_the_veto_window_runs_from_the_quorum_and_no_further_approval_moves_it()
     org.wait(WINDOW - TICK)
     org.approve(asked, "dan")
     assert who_could_veto(org.case(asked).ceremony, frozenset()) == ("bob",)
-    assert (org.case(asked).ending, next_change(org.state)) == (None, met + WINDOW)
+    assert (org.case(asked).ending, next_timer_at(org.state)) == (None, met + WINDOW)
     org.wait(TICK)
     assert org.case(asked).is_committed
 
@@ -117,7 +117,7 @@ def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
     org.block("carol", "carol")
     org.wait(HOUR)
     org.approve(asked, "dan")
-    assert next_change(org.state) == org.now + WINDOW
+    assert next_timer_at(org.state) == org.now + WINDOW
 
 
 def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
@@ -131,7 +131,7 @@ def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
     org.wait(WINDOW - TICK)
     assert rejects(org, vetoed, "bob") == OK
     org.wait(TICK)
-    assert [org.case(each).ending for each in (vetoed, kept, short)] == [
+    assert [org.case(request).ending for request in (vetoed, kept, short)] == [
         EndReason.REJECTED,
         EndReason.COMMITTED,
         EndReason.EXPIRED,

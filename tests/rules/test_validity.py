@@ -78,7 +78,7 @@ def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> N
     twin, gadget = org.release("2.0", artifacts=(subject(),)), org.release(product="gadget")
     hold = org.case(org.release(action="hold"))
     lifting = org.release(lifts=frozenset({hold.chain[-1].entry.digest}))
-    assert [condition(org, each) for each in (twin, gadget, lifting)] == [
+    assert [condition(org, request) for request in (twin, gadget, lifting)] == [
         Validity.HELD,
         Validity.GOOD,
         Validity.GOOD,
@@ -101,13 +101,13 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
     perhaps_lose_the_log(1)
     just_before = org.release("2", by="alice dan")
     perhaps_lose_the_log(2)
-    good_until = org.state.ledger.head
+    good_until = org.state.witness_state.head
     after = org.release("3", by="alice dan")
     without = org.approve(org.ask("bob", version="4"), "dan carol alice")
     org.look("bob")
     perhaps_lose_the_log(3)
     revoke_key(org, stolen, good_until)
-    found = [condition(org, each) for each in (before, just_before, after, without)]
+    found = [condition(org, request) for request in (before, just_before, after, without)]
     assert found == [Validity.GOOD, Validity.GOOD, Validity.REVOKED_KEY, Validity.GOOD]
     assert (asks(org, "bob", version="3"), asks(org, "bob", version="2")) == (
         OK,
@@ -132,9 +132,10 @@ def test_a_release_that_a_new_log_dropped_is_unlisted() -> None:
 
 def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
     org = InMemoryOrg()
-    case = org.case(org.release(witness=""))
+    ceremony_state = org.case(org.release(witness=""))
     found = [
-        standing_of(case, org.state, org.store, at=at).condition for at in (org.now, case.request.expires)
+        standing_of(ceremony_state, org.state, org.store, at=at).condition
+        for at in (org.now, ceremony_state.request.expires)
     ]
     assert found == [Validity.AWAITS_WITNESS, Validity.UNWITNESSED]
 

@@ -16,7 +16,7 @@ SAME, OTHER = (subject(),), (subject(content=b"other"),)
 
 
 def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
-    return frozenset(org.case(each).chain[-1].entry.digest for each in taken_back)
+    return frozenset(org.case(request).chain[-1].entry.digest for request in taken_back)
 
 
 @pytest.mark.slow

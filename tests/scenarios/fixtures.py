@@ -36,9 +36,9 @@ PAIR: Final = (need("engineering", 2),)
 def answer(acme: ExampleOrg, bundle: bytes, status: bytes | None = None, **trusting: Any) -> str:
     """Return what a consumer hears now.  Whoever has a status requires it, unless ``trusting`` says no."""
     trust = replace(acme.trust, **{"status_required": status is not None, **trusting})
-    question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
+    inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     try:
-        verify(bundle, trust, question, status=open_status(status, trust) if status else None, at=acme.now)
+        verify(bundle, trust, inputs, status=open_status(status, trust) if status else None, at=acme.now)
     except QuorumsealError as error:
         return error.code
     return VERIFIED
@@ -48,11 +48,11 @@ def team_of_three(witness_threshold: int = 1) -> ExampleOrg:
     """All three approve a release, two revoke or govern, and each laptop is a witness."""
     people = TEAM.split()
     root = replace(
-        FIRST.root, quorum=(need("root", 2),), signers=tuple(signer(each, "root") for each in people)
+        FIRST.root, quorum=(need("root", 2),), signers=tuple(signer(person, "root") for person in people)
     )
     policy = replace(
         FIRST.policy,
-        signers=tuple(signer(f"{each} {each}/phone", "engineering") for each in people),
+        signers=tuple(signer(f"{person} {person}/phone", "engineering") for person in people),
         rules=(
             rule(
                 "release",
@@ -71,7 +71,7 @@ def team_of_three(witness_threshold: int = 1) -> ExampleOrg:
 def replace_sams_laptop(team: ExampleOrg, good_until: str) -> None:
     """The two others sign one root and one policy."""
     governance = team.log.governance
-    team.witnesses = [each for each in team.witnesses if each.laptop != "sam"]
+    team.witnesses = [witness for witness in team.witnesses if witness.laptop != "sam"]
     team.change(
         "erin rae",
         root=replace(

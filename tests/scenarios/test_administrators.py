@@ -56,7 +56,7 @@ def test_limit_a_removed_product_verifies_and_cannot_be_revoked() -> None:
     acme.change(rules=tuple(replace(each, products=names("gadget")) for each in FIRST.policy.rules))
     assert answer(acme, bundle, acme.status()) == VERIFIED
     acme.release(action="revoke")
-    assert {each.error for each in acme.witnesses} == {"request.invalid"}
+    assert {witness.error for witness in acme.witnesses} == {"request.invalid"}
 
 
 def test_limit_a_signed_draft_serves_on_a_fork_until_a_true_status() -> None:

@@ -23,7 +23,7 @@ def test_witnesses_who_saw_a_veto_cosign_no_history_without_it() -> None:
 
     acme.log = before
     assert answer(acme, acme.commit(asked)) == "log.witnesses"
-    assert {each.error for each in acme.witnesses} == {"log.fork"}
+    assert {witness.error for witness in acme.witnesses} == {"log.fork"}
 
 
 def test_a_policy_that_the_log_never_adopted_releases_nothing_there() -> None:
@@ -58,7 +58,7 @@ def test_an_outdated_witness_stops_rather_than_skip_a_revocation(monkeypatch: py
     with monkeypatch.context() as outdated:
         outdated.setattr("quorumseal.kernel.signers.load_key", without_p256)
         acme.release("alice/p256 bob carol dan", action="revoke")
-    assert {each.error for each in acme.witnesses} == {"statement.signature"}
+    assert {witness.error for witness in acme.witnesses} == {"statement.signature"}
     assert answer(acme, bundle, acme.status()) == "release.revoked"  # after their upgrade
 
 

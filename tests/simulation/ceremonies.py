@@ -71,7 +71,7 @@ class HostileCeremony:
         # A trick that works would go unnoticed in a ceremony that fails anyway.
         self.case = teams.draw_case(story, dated, flaws=0.1 if self.tricks else 0.75)
         self.settings, self.asked, self.stolen = self.case.settings, self.case.asked, self.case.stolen
-        story.tell(*teams.describe(self.case), *(f"the coordinator {each}" for each in self.tricks))
+        story.tell(*teams.describe(self.case), *(f"the coordinator {attack}" for attack in self.tricks))
         story.reach(*self.tricks)
 
         self.governors = self._draw_governors()
@@ -183,7 +183,9 @@ class HostileCeremony:
 
     def _without_obstacles(self, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
         return tuple(
-            each for each in entries if not isinstance(it := self._event(each), ModelDecision) or it.approves
+            entry
+            for entry in entries
+            if not isinstance(it := self._event(entry), ModelDecision) or it.approves
         )
 
     def _bundle(self) -> Bundle:
@@ -207,14 +209,14 @@ class HostileCeremony:
 
     def _judge(self, bundle: Bundle) -> None:
         story = self.story
-        own_keys = {owner(each) for each in self.governors if not each.endswith("/phone")}
+        own_keys = {owner(governor) for governor in self.governors if not governor.endswith("/phone")}
         truth = GroundTruth(
             settings=self.settings,
             has_root_quorum=len(own_keys & self.settings.persons) >= teams.ROOT_SEATS,
             asked=self.asked,
             stolen=self.stolen,
             sightings={who: list(seen.values()) for who, seen in self.sightings.items()},
-            bundled=[it for each in bundle.entries if isinstance(it := self._event(each), ModelDecision)],
+            bundled=[it for entry in bundle.entries if isinstance(it := self._event(entry), ModelDecision)],
             is_fair=not self.tricks,
         )
         story.reach(*judge_witnesses(truth))
@@ -225,14 +227,14 @@ class HostileCeremony:
         wish = ModelQuery(
             has == right, story.chance(0.8), at=self.now + story.choice((MINUTE, MINUTE, 4 * DAY))
         )
-        question = VerificationInput(
+        inputs = VerificationInput(
             files=(ArtifactFile(path=ARTIFACT, sha256=subject(content=content).digest.sha256),),
             product=product,
             version=version,
             allow_break_glass=wish.allows_break_glass,
         )
         try:
-            verify(write_file(bundle), self.governance.trust(), question, status=None, at=wish.at)
+            verify(write_file(bundle), self.governance.trust(), inputs, status=None, at=wish.at)
             verdict = "accepted"
         except QuorumsealError as error:
             verdict = error.code

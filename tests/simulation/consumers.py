@@ -63,7 +63,7 @@ class VerificationAttempt:
         )
 
     def play(self) -> None:
-        releases = [each for each in self.years.records if not each.revokes]
+        releases = [action for action in self.years.records if not action.revokes]
         if releases and self.story.chance(0.65):
             self._ask_about_release(self.story.choice(self.story.choice((releases[-1:], releases))))
         else:
@@ -108,7 +108,9 @@ class VerificationAttempt:
     def _draw_forgery(self) -> Forgery:
         """Mostly under the newest policy in which thieves have enough laptops."""
         story, eras = self.story, list(self.years.governance)
-        best = max(reversed(eras), key=lambda each: min(ROOT_SEATS, len(each.team.intersection(self.stolen))))
+        best = max(
+            reversed(eras), key=lambda period: min(ROOT_SEATS, len(period.team.intersection(self.stolen)))
+        )
         has_own_policy = story.chance(0.35)
         forgery = Forgery(
             era=story.choice((best, best, story.choice(eras))),
@@ -195,13 +197,13 @@ class VerificationAttempt:
         return status, written.status_file(entry, outcomes, at)
 
     def _accepts(self, bundle: bytes, content: str) -> bool:
-        question = VerificationInput(
+        inputs = VerificationInput(
             files=(ArtifactFile(path=ARTIFACT, sha256=subject(content=content.encode()).digest.sha256),),
             allow_break_glass=self.consumer.allows_break_glass,
         )
         try:
             status = merge_statuses(self.opened) if self.opened else None
-            verify(bundle, self.trust, question, status=status, at=self.consumer.at)
+            verify(bundle, self.trust, inputs, status=status, at=self.consumer.at)
             verdict = "accepted"
         except QuorumsealError as error:
             verdict = error.code
@@ -212,5 +214,5 @@ class VerificationAttempt:
     def _draw_snapshot(self, era: PolicyPeriod) -> Snapshot:
         """One of the last, or of the time of a bundle's policy and the next two, or any."""
         snapshots = self.years.snapshots
-        near = [each for each in snapshots if 0 <= each.era.number - era.number <= 2]
+        near = [snapshot for snapshot in snapshots if 0 <= snapshot.era.number - era.number <= 2]
         return self.story.choice(self.story.choice((snapshots[-1:], snapshots[-2:], near, near, snapshots)))

@@ -86,12 +86,16 @@ class OrgLifetime:
         self._publish_status()
 
     def outcomes(self, acts: Iterable[ApprovedAction]) -> list[Outcome]:
-        return [self.records[each].outcome for each in acts]
+        return [self.records[act].outcome for act in acts]
 
     def _act(self, action: str) -> None:
         story, team = self.story, sorted(self.era.team)
         approvers = story.sample(team, SEATS[action] + story.chance(0.4))
-        revocations = [each for each in self.listed if each.revokes and action == "release"]
+        revocations = [
+            approved_action
+            for approved_action in self.listed
+            if approved_action.revokes and action == "release"
+        ]
         act = ApprovedAction(
             number=len(self.records),
             era=self.era,
@@ -105,7 +109,9 @@ class OrgLifetime:
             witnesses=frozenset(story.sample(team, self.era.threshold + story.chance(0.2))),
             lifts=frozenset(story.some(revocations, 0.4)),
         )
-        if act.revokes and (releases := [each for each in self.records if not each.revokes]):
+        if act.revokes and (
+            releases := [approved_action for approved_action in self.records if not approved_action.revokes]
+        ):
             field = story.choice(("version", "content"))  # either is enough to revoke the last release
             act = replace_fact(act, **{field: getattr(releases[-1], field)})
         self._tell(
@@ -122,7 +128,7 @@ class OrgLifetime:
             product=act.product,
             version=act.version,
             artifacts=(subject(content=act.content.encode()),) if act.content else (),
-            lifts=frozenset(each.commit for each in self.outcomes(act.lifts)),
+            lifts=frozenset(outcome.commit for outcome in self.outcomes(act.lifts)),
         )
         write_ceremony(self.log, asked, approvers, self.now)
         outcome = self._read_outcomes()[-1]
@@ -149,8 +155,15 @@ class OrgLifetime:
             self._tell(f"root {new.root}: {successor} replaces {who}")
             if kind == "theft":
                 # Mistakes live at the border: the last release that the laptop signed for, or the next act.
-                signed = [each for each in self.records if who in each.approvers | each.witnesses]
-                last = max((each.number for each in signed if not each.revokes), default=-1)
+                signed = [
+                    approved_action
+                    for approved_action in self.records
+                    if who in approved_action.approvers | approved_action.witnesses
+                ]
+                last = max(
+                    (approved_action.number for approved_action in signed if not approved_action.revokes),
+                    default=-1,
+                )
                 firsts = (max(last, 0), last + 1, 0)
                 new = replace_fact(new, revoked={**old.revoked, who: story.choice(firsts)})
                 self._tell(f"the keys of {who} are void from act {new.revoked[who]} on")
@@ -196,7 +209,10 @@ class OrgLifetime:
             return heads_of(self.outcomes(acts))[-1]
 
         revoked = (
-            revoked_keys(f"{who} {who}/witness", head(each for each in listed if each.number < first))
+            revoked_keys(
+                f"{who} {who}/witness",
+                head(approved_action for approved_action in listed if approved_action.number < first),
+            )
             for who, first in era.revoked.items()
         )
         return {
@@ -224,7 +240,7 @@ class OrgLifetime:
 
 
 def numbers_of(acts: Iterable[ApprovedAction]) -> str:
-    return str(sorted(each.number for each in acts))
+    return str(sorted(act.number for act in acts))
 
 
 def root_of(team: Iterable[str]) -> Root:

@@ -41,13 +41,15 @@ def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> Random
     while not (case := _draw_any_case(story, action, dated, is_raid=is_raid)).is_approved:
         pass
     for spare in story.some(case.approvals, 0.9):
-        fewer = replace(case, approvals=tuple(each for each in case.approvals if each is not spare))
+        fewer = replace(
+            case, approvals=tuple(decision for decision in case.approvals if decision is not spare)
+        )
         case = fewer if fewer.is_approved else case
     if not story.chance(flaws):
         return case
     # Most changes change nothing, so look for one that does.
     changed = [_change_one_fact(story, case) for _ in range(2)]
-    return next((each for each in changed if not each.is_approved), changed[0])
+    return next((ceremony for ceremony in changed if not ceremony.is_approved), changed[0])
 
 
 def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
@@ -140,7 +142,7 @@ def draw_rejection(story: RandomScenario, case: RandomCeremony) -> ModelDecision
 def describe(case: RandomCeremony) -> Iterator[str]:
     settings, asked = case.settings, case.asked
     yield from (f"{who} holds {in_words(roles)}" for who, roles in settings.roles_of.items())
-    needs = (f"{each.seats} of {each.name} (checks: {in_words(each.checks)})" for each in settings.quorum)
+    needs = (f"{role.seats} of {role.name} (checks: {in_words(role.checks)})" for role in settings.quorum)
     yield f"a {settings.action} needs {' and '.join(needs)}; waivable: {in_words(settings.waivable)}"
     yield f"{in_words(settings.requesters)} may ask, and {'count' if settings.requester_counts else 'do not count'}"
     yield f"veto: {in_words(settings.veto)}; witnesses: {settings.threshold} of {in_words(settings.witnesses)}"
@@ -166,7 +168,7 @@ def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
     )
     only_rule = rule(
         settings.action,
-        [need(each.name, each.seats, " ".join(each.checks)) for each in settings.quorum],
+        [need(role.name, role.seats, " ".join(role.checks)) for role in settings.quorum],
         " ".join(settings.requesters),
         products=names("widget"),
         requester_counts=settings.requester_counts,

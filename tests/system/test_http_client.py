@@ -137,8 +137,10 @@ def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPat
 
 def test_a_call_carries_its_secrets_through_no_redirect() -> None:
     with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
-        answer = HttpClient(seconds=10).call("GET", read_http_address(f"http://{host}"), {"Token": "hunter2"})
-    assert (answer.status, answer.headers["location"]) == (307, "/elsewhere")
+        response = HttpClient(seconds=10).call(
+            "GET", read_http_address(f"http://{host}"), {"Token": "hunter2"}
+        )
+    assert (response.status, response.headers["location"]) == (307, "/elsewhere")
 
 
 @for_each_row(

@@ -90,7 +90,9 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
     org = OrgWithFindings()
     org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
-    text = review(org, Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings"))
+    text = review(
+        org, Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
+    )
     assert ("✗ 1 warning." in text, "Ask why" in text) == (True, False)
 
 
@@ -158,8 +160,12 @@ def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> 
 
 def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> None:
     org = OrgWithFindings()
-    marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.ALARM)
-    found = [Finding(code="c", mark=mark, says=f"{mark}{number}") for mark in marks for number in range(10)]
+    marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.CRITICAL)
+    found = [
+        Finding(code="c", mark=severity, says=f"{severity}{number}")
+        for severity in marks
+        for number in range(10)
+    ]
     org.approve(org.ask(), "alice", notes=org.found(*found))
     text = show(org)
     assert [text.count(f"{sign} │ ") for sign in "✗!?·"] == [10, 10, 10, 4]
@@ -179,15 +185,15 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
     "actions, days, mark, words",
     [
         ("release", 0, Severity.PROVED, "is published"),
-        ("release revoke", 0, Severity.ALARM, "is revoked"),
-        ("release hold", 0, Severity.ALARM, "is held until 7 Jan 2027, 09:02 UTC"),
+        ("release revoke", 0, Severity.CRITICAL, "is revoked"),
+        ("release hold", 0, Severity.CRITICAL, "is held until 7 Jan 2027, 09:02 UTC"),
         (
             "break-glass",
             0,
             Severity.WARNING,
             "is published by break-glass, and counts only until 7 Jan 2027, 09:01 UTC",
         ),
-        ("break-glass", 3, Severity.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"),
+        ("break-glass", 3, Severity.CRITICAL, "has lapsed: its break-glass ended, and nothing ratified it"),
     ],
 )
 def test_the_first_line_says_published_only_while_that_is_true(

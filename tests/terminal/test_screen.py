@@ -34,7 +34,7 @@ class Terminal(io.StringIO):
 @given(TEXTS, TEXTS)
 def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: str) -> None:
     screen = Screen(out := io.StringIO())
-    screen.say(Severity.ALARM, one)
+    screen.say(Severity.CRITICAL, one)
     screen.add(other)
     screen.facts([(one, other), ("label", one)])
     first, *rest = lines = out.getvalue().split("\n")[:-1]

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from wcwidth import wcwidth
 
 from quorumseal.terminal.layout import columns
-from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 from quorumseal.unsafe_characters import is_invisible
 from tests.harness.table_tests import for_each_row
 
@@ -196,7 +196,7 @@ def test_a_name_is_one_printable_word_that_a_shell_reads_back() -> None:
         "é",
         "",
     ]
-    words = " ".join(map(as_word, names))
+    words = " ".join(map(shell_quote, names))
     assert words.isprintable()
     printed = subprocess.run(
         ["bash", "-c", f"printf '%s\\0' {words}"], capture_output=True, check=True

@@ -40,15 +40,15 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
     with (
         real.serving() as url,
         GrpcOrg(str(tmp_path / "log.sqlite")) as served,
-        closing(BundleWriter(served.writer, [web])) as publisher,
+        closing(BundleWriter(served.writer, [web])) as bundle_writer,
     ):
         settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
-        publisher.start()
-        host = CoordinatorHost(served.writer, publisher, settings)
+        bundle_writer.start()
+        host = CoordinatorHost(served.writer, bundle_writer, settings)
         (service,) = start_services(["quorumseal_addons.timestamps.service"], host, stop)
         asked = served.approve(served.ask())
         served.witness()
-        eventually(publisher.obstacles)
+        eventually(bundle_writer.obstacles)
         published = host.published(asked.digest)
         assert published.places
         assert "gives no timestamp (status 503)" in published.undelivered[0].trouble
@@ -57,9 +57,11 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         stop.set()
         service.join()
         with host.log() as (_, history):
-            case = load_case(history, asked.digest)
+            ceremony_state = load_case(history, asked.digest)
         again = make_files(
-            host, TimestampAuthority(address=read_http_address(url), root=real.root.certificate), case
+            host,
+            TimestampAuthority(address=read_http_address(url), root=real.root.certificate),
+            ceremony_state,
         )
     assert again["commit.tsr"] == (web / ANSWER).read_bytes()
     commit = (web / ANSWER).with_name("commit.json")

@@ -128,7 +128,9 @@ def by_nobody(w: Authorities) -> bytes:
     content = good(w)
     content_type, signed = der.read_der_elements(der.read_der_element(content, der.SEQUENCE))
     fields = der.read_der_elements(der.read_der_element(signed.content, der.SEQUENCE))
-    inner = b"".join(der.encode_der(*each) for each in fields[:-1]) + der.encode_der(fields[-1].tag, b"")
+    inner = b"".join(der.encode_der(*element) for element in fields[:-1]) + der.encode_der(
+        fields[-1].tag, b""
+    )
     return der.encode_der(
         der.SEQUENCE,
         der.encode_der(*content_type) + der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, inner)),

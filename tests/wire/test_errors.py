@@ -70,9 +70,9 @@ def test_whatever_a_coordinator_says_is_a_error_and_shown_as_its_word() -> None:
 def test_each_code_of_client_and_server_has_words() -> None:
     root = Path(quorumseal.__file__).parents[1]
     files = [*root.glob("coordinator/grpc_api/*.py"), *root.glob("coordinator/membership/*.py")]
-    files += [each for each in root.glob("quorumseal/wire/*.py") if each.stem != "transfers"]
+    files += [path for path in root.glob("quorumseal/wire/*.py") if path.stem != "transfers"]
     raised = re.compile(r'(?:require\(.*, |QuorumsealError\()"([a-z_]+\.[a-z_]+)"')
-    codes = {code for each in files for code in raised.findall(each.read_text())}
+    codes = {code for path in files for code in raised.findall(path.read_text())}
     assert len(codes) > 25
     assert codes - {row[0] for row in EXPLANATIONS} <= PASSING_CODES
 

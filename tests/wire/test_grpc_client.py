@@ -74,20 +74,20 @@ def liar() -> Iterator[Liar]:
         server.stop(0).wait()
 
 
-def read(link: Transport) -> object:
-    return link.read_log(None, 0)
+def read(transport: Transport) -> object:
+    return transport.read_log(None, 0)
 
 
-def published(link: Transport) -> object:
-    return link.get_published(None)
+def published(transport: Transport) -> object:
+    return transport.get_published(None)
 
 
-def pending(link: Transport) -> object:
-    return link.get_pending()
+def pending(transport: Transport) -> object:
+    return transport.get_pending()
 
 
-def attachments(link: Transport) -> object:
-    return link.get_attachments([FILE.digest])
+def attachments(transport: Transport) -> object:
+    return transport.get_attachments([FILE.digest])
 
 
 @pytest.mark.parametrize(
@@ -110,20 +110,20 @@ def attachments(link: Transport) -> object:
 def test_an_answer_that_no_honest_coordinator_gives_is_refused_and_not_repeated(
     liar: Liar, call: Callable[[Transport], object], answer: Message | bytes
 ) -> None:
-    with liar.link(answer) as link:
-        error = error_of(call, link)
+    with liar.link(answer) as transport:
+        error = error_of(call, transport)
     assert (error.code, error.facts) == ("coordinator.answer", {})
 
 
 @pytest.mark.slow
 def test_an_answer_larger_than_any_is_not_taken(liar: Liar) -> None:
-    with liar.link(wire.GetPublishedResponse(bundle=bytes(MAX_ANSWER_BYTES))) as link:
-        assert error_of(published, link).code == "limit.size"
+    with liar.link(wire.GetPublishedResponse(bundle=bytes(MAX_ANSWER_BYTES))) as transport:
+        assert error_of(published, transport).code == "limit.size"
 
 
 def test_an_attachment_with_other_bytes_is_not_there(liar: Liar) -> None:
-    with liar.link(wire.GetAttachmentResponse(attachments=[b"other"])) as link:
-        assert attachments(link) == {}
+    with liar.link(wire.GetAttachmentResponse(attachments=[b"other"])) as transport:
+        assert attachments(transport) == {}
 
 
 @pytest.mark.parametrize(
@@ -140,38 +140,38 @@ def test_only_what_passes_is_tried_again_at_the_address_that_answers(
 ) -> None:
     with liar.link(
         QuorumsealError(first), QuorumsealError("invitation.used"), before=f"{NOBODY},", patience=60
-    ) as link:
-        assert (error_of(pending, link).code, liar.calls) == (code, calls)
+    ) as transport:
+        assert (error_of(pending, transport).code, liar.calls) == (code, calls)
 
 
 def test_patience_ends(liar: Liar) -> None:
-    with liar.link(QuorumsealError("coordinator.busy"), patience=0.2) as link:
-        assert error_of(pending, link).facts == {"address": liar.address, "cause": "coordinator.busy"}
+    with liar.link(QuorumsealError("coordinator.busy"), patience=0.2) as transport:
+        assert error_of(pending, transport).facts == {"address": liar.address, "cause": "coordinator.busy"}
 
 
 @pytest.mark.slow
 def test_a_coordinator_that_stalls_is_not_asked_again(liar: Liar, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(grpc_client, "CALL_SECONDS", 1)
-    with liar.link(STALL, patience=60) as link:
-        assert (error_of(read, link).facts["cause"], liar.calls) == ("slow", 1)
+    with liar.link(STALL, patience=60) as transport:
+        assert (error_of(read, transport).facts["cause"], liar.calls) == ("slow", 1)
 
 
 def test_all_calls_and_addresses_share_one_allowance_and_only_the_sender_adds_to_it(liar: Liar) -> None:
-    liar.answers, allowance, addresses = [STALL], CoordinatorTimeBudget(0.2), ",".join([liar.address] * 8)
-    with closing(connect(addresses, TLS.certificate, "acme", secret("dan"), allowance=allowance)) as link:
+    liar.answers, time_budget, addresses = [STALL], CoordinatorTimeBudget(0.2), ",".join([liar.address] * 8)
+    with closing(connect(addresses, TLS.certificate, "acme", secret("dan"), allowance=time_budget)) as link:
         assert error_of(read, link).facts["cause"] == error_of(pending, link).facts["cause"] == "slow"
         assert liar.calls <= 2
         liar.answers = [wire.GetProposalsResponse()]
-        allowance.add(60)
+        time_budget.add(60)
         assert link.get_pending().proposals == ()
 
 
 def test_closing_ends_a_call_that_waits_and_all_after_it(liar: Liar) -> None:
     with ThreadPoolExecutor() as pool:
-        with liar.link(STALL, patience=600) as link:
-            page = pool.submit(link.read_log, None, 0, wait_seconds=60)
+        with liar.link(STALL, patience=600) as transport:
+            page = pool.submit(transport.read_log, None, 0, wait_seconds=60)
             eventually(lambda: liar.calls)
-        assert error_of(page.result, 30).code == error_of(read, link).code == "coordinator.unreachable"
+        assert error_of(page.result, 30).code == error_of(read, transport).code == "coordinator.unreachable"
 
 
 def test_only_the_certificate_that_the_invitation_names_is_taken(liar: Liar) -> None:

@@ -12,9 +12,12 @@ INVITATION = Invitation(name="alice", organisation="acme", address="a.example:74
 def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organization() -> None:
     assert str(INVITATION) == f"alice@acme@a.example:7443/{SECRET}"
     longer = replace(INVITATION, address="a.example:1,[::1]:2", fingerprint=bytes(16))
-    assert [read_invitation(f" {each}\n") for each in (INVITATION, longer)] == [INVITATION, longer]
+    assert [read_invitation(f" {invitation}\n") for invitation in (INVITATION, longer)] == [
+        INVITATION,
+        longer,
+    ]
     others = replace(INVITATION, name="bob"), replace(INVITATION, organisation="other")
-    assert len({each.key.public for each in (INVITATION, longer, *others)}) == 3
+    assert len({invitation.key.public for invitation in (INVITATION, longer, *others)}) == 3
 
 
 @pytest.mark.parametrize(

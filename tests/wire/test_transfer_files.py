@@ -15,7 +15,7 @@ from quorumseal.wire.transfer_files import (
     Item,
     SignedItem,
     SplitViewProof,
-    check_fork_proof,
+    check_split_view_proof,
     is_transfer_file,
     read_transfer_file,
     write_transfer_file,
@@ -27,7 +27,7 @@ from tests.harness.keys import secret
 
 
 def leaves(entries: str) -> tuple[bytes, ...]:
-    return tuple(leaf_hash(each.encode()) for each in entries)
+    return tuple(leaf_hash(entry.encode()) for entry in entries)
 
 
 def proof_of(smaller: str, larger: str, by: str = "log") -> SplitViewProof:
@@ -92,13 +92,13 @@ def test_a_failure_while_writing_leaves_the_old_transfer(tmp_path: Path) -> None
     write_transfer_file(str(tmp_path / "transfer"), ITEMS)
     with pytest.raises(QuorumsealError, match="No space"):
         write_transfer_file(str(tmp_path / "transfer"), failing())
-    assert [list(read_transfer_file(str(each))) for each in tmp_path.iterdir()] == [ITEMS]
+    assert [list(read_transfer_file(str(path))) for path in tmp_path.iterdir()] == [ITEMS]
 
 
 @pytest.mark.parametrize(("smaller", "larger"), [("abc", "abx"), ("abc", "abxde"), ("x", "abcde")])
 def test_two_histories_are_proved(smaller: str, larger: str) -> None:
-    proved = check_fork_proof(proof_of(smaller, larger), "log", [secret("log").public])
-    assert [each.size for each in proved] == [len(smaller), len(larger)]
+    proved = check_split_view_proof(proof_of(smaller, larger), "log", [secret("log").public])
+    assert [checkpoint.size for checkpoint in proved] == [len(smaller), len(larger)]
 
 
 @pytest.mark.parametrize(
@@ -115,4 +115,4 @@ def test_two_histories_are_proved(smaller: str, larger: str) -> None:
 )
 def test_no_honest_log_can_be_accused(proof: SplitViewProof) -> None:
     with pytest.raises(ProofError):
-        check_fork_proof(proof, "log", [secret("log").public])
+        check_split_view_proof(proof, "log", [secret("log").public])

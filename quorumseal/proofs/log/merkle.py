@@ -79,7 +79,7 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
 
 
 def _are_hashes(*hashes: bytes) -> bool:
-    return all(len(each) == HASH_SIZE for each in hashes)
+    return all(len(digest) == HASH_SIZE for digest in hashes)
 
 
 class Frontier(Frozen, kw_only=False):

@@ -13,7 +13,7 @@ BUNDLE: Final = "application/vnd.dev.sigstore.bundle.v0.3+json"
 
 def sigstore_bundle(envelope: Envelope, key: PublicKey) -> bytes:
     """Return one key's signature as a bundle without a certificate or an entry of Rekor."""
-    (signature,) = (each for each in envelope.signatures if each.keyid == key.id)
+    (signature,) = (signature for signature in envelope.signatures if signature.keyid == key.id)
     # Sigstore's libraries pass over a signature whose keyid is not OpenSSH's fingerprint.
     renamed = Signature(keyid=key.fingerprint, sig=signature.sig)
     return write_json(

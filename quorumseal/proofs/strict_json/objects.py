@@ -60,7 +60,7 @@ def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) 
             raise FormatError(f"{fields.path(name)}: {error.facts['detail']}") from None
 
     return FieldFormat(
-        read, write, lambda fields, name: [read(fields, name, each) for each in fields.texts(name)]
+        read, write, lambda fields, name: [read(fields, name, text) for text in fields.texts(name)]
     )
 
 
@@ -118,25 +118,25 @@ class JsonObject(Frozen):
     def read(cls, fields: FieldReader, /, **elsewhere: Any) -> Self:
         """Return the object; the caller then calls ``require_all_read`` on the outermost fields."""
         found = elsewhere
-        for each in field_specs(cls):
-            if each.inline is not None:
-                found[each.attribute] = each.inline.read(fields)
-            elif each.optional and each.name not in fields:
-                found[each.attribute] = None
+        for spec in field_specs(cls):
+            if spec.inline is not None:
+                found[spec.attribute] = spec.inline.read(fields)
+            elif spec.optional and spec.name not in fields:
+                found[spec.attribute] = None
             else:
-                found[each.attribute] = each.spelling.read(fields, each.name)
+                found[spec.attribute] = spec.spelling.read(fields, spec.name)
         made = cls(**found)
         made.check()
         return made
 
     def to_json(self) -> dict[str, JsonValue]:
         written: dict[str, JsonValue] = {}
-        for each in field_specs(type(self)):
-            value = getattr(self, each.attribute)
-            if each.inline is not None:
+        for spec in field_specs(type(self)):
+            value = getattr(self, spec.attribute)
+            if spec.inline is not None:
                 written |= value.to_json()
             elif value is not None:
-                written[each.name] = each.spelling.write(value)
+                written[spec.name] = spec.spelling.write(value)
         return written
 
     def check(self) -> None:

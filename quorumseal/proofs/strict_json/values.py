@@ -74,7 +74,7 @@ def read_instant(text: str) -> datetime:
     raise FormatError(f"expected an instant such as 2026-11-20T14:07:00.000Z, got {quoted(text)}")
 
 
-def cut_to_milliseconds(at: datetime) -> datetime:
+def truncate_to_milliseconds(at: datetime) -> datetime:
     """Return the instant as it is written: in UTC, without microseconds."""
     return at.astimezone(UTC).replace(microsecond=at.microsecond // 1000 * 1000)
 

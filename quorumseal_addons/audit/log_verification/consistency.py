@@ -21,8 +21,8 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.outcomes import outcome_of
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.untrusted_text import as_word
-from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_fork_proof
+from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
 from quorumseal_addons.audit.log_verification.formatting import request_text
@@ -39,12 +39,12 @@ def _convict(audit: AuditContext, log: SignedLog, proof: SplitViewProof) -> bool
     """A fork has no date, so it is told whatever the period."""
     keys = _keys_of(audit, log)
     try:
-        check_fork_proof(proof, log.origin, keys)
+        check_split_view_proof(proof, log.origin, keys)
     except QuorumsealError:
         return False
     says = f"The log's key has signed two histories of {log.origin}"
     try:
-        check_fork_proof(proof, log.origin, keys[-1:])
+        check_split_view_proof(proof, log.origin, keys[-1:])
     except QuorumsealError:
         says += ". That key has been replaced, so whoever has it now could have done this"
     if says not in audit.forks:
@@ -55,15 +55,15 @@ def _convict(audit: AuditContext, log: SignedLog, proof: SplitViewProof) -> bool
 
 def _keys_of(audit: AuditContext, log: SignedLog) -> list[PublicKey]:
     """Return the keys that a log has had, the last one last."""
-    listed = (each.policy.log for each in audit.policies())
-    keys = {each.key: None for each in listed if each.origin == log.origin}
+    listed = (policy.policy.log for policy in audit.policies())
+    keys = {config.key: None for config in listed if config.origin == log.origin}
     return [loaded for key in keys if (loaded := load_note_key(key))]
 
 
 def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
     """Hold another's replayed copy against this one.  The longer tree says what the shorter must be."""
     judge_forks(audit, other.replay.forks, name)
-    ours = {each.origin: each for each in audit.replay.logs}
+    ours = {log.origin: log for log in audit.replay.logs}
     for theirs in other.replay.logs:
         own = ours.get(theirs.origin)
         if own is None:
@@ -86,7 +86,7 @@ def _hold(audit: AuditContext, longer: AuditContext, log: SignedLog, note: bytes
         return True
     leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_FORK_LEAVES)))
     proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
-    if not any(_convict(audit, each, proof) for each in audit.replay.logs):
+    if not any(_convict(audit, signed_log, proof) for signed_log in audit.replay.logs):
         says = f"Two histories of {log.origin} are signed, but no proof that others can check could be made"
         audit.breaches.append(Violation(at=audit.at, code="fork", says=says))
     return False
@@ -94,7 +94,7 @@ def _hold(audit: AuditContext, longer: AuditContext, log: SignedLog, note: bytes
 
 def compare_document(audit: AuditContext, path: str) -> None:
     """Hold a bundle or a status file against this log."""
-    data, name = read_bytes(path, MAX_DOCUMENT_BYTES), as_word(path)
+    data, name = read_bytes(path, MAX_DOCUMENT_BYTES), shell_quote(path)
     try:
         with suppress(QuorumsealError):
             bundle = read_file(data, Bundle)
@@ -135,12 +135,12 @@ def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     )
     status = open_status(data, trust)
     signed_at = status.signed_at - MAX_CLOCK_SKEW
-    for case in audit.cases(index_keys.revocations()):
-        outcome, commit = outcome_of(case), case.chain[-1].entry
+    for ceremony_state in audit.cases(index_keys.revocations()):
+        outcome, commit = outcome_of(ceremony_state), ceremony_state.chain[-1].entry
         is_running = outcome.revocation is not None and outcome.revocation.holds_at(status.signed_at)
         if is_running and commit.at < signed_at and outcome not in status.revocations:
-            yield request_text(case.request)
-    earlier = [each.policy for each in audit.policies() if each.entry.at < signed_at]
-    told = {each.id for each in status.policy.revoked_keys}
-    for key in (each.id for policy in earlier[-1:] for each in policy.revoked_keys if each.id not in told):
+            yield request_text(ceremony_state.request)
+    earlier = [policy.policy for policy in audit.policies() if policy.entry.at < signed_at]
+    told = {key.id for key in status.policy.revoked_keys}
+    for key in (key.id for policy in earlier[-1:] for key in policy.revoked_keys if key.id not in told):
         yield f"a revoked key of {audit.owners[key][0]}" if key in audit.owners else "a revoked key"

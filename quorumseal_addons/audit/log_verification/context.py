@@ -36,8 +36,10 @@ class AuditContext:
     ) -> None:
         self.replay, self.period, self.fetch = replay, period, fetch
         self.state, self.store, self.trees = replay.state, replay.store, MerkleTreeCache(replay)
-        self.at = replay.state.ledger.at
-        self.breaches: list[Violation] = [each for each in replay.conduct.breaches if period.has(each.at)]
+        self.at = replay.state.witness_state.at
+        self.breaches: list[Violation] = [
+            violation for violation in replay.conduct.breaches if period.has(violation.at)
+        ]
         self.forks: dict[str, SplitViewProof] = {}
         """Those that convict, by what they prove."""
         self.doubts: list[str] = [
@@ -61,7 +63,7 @@ class AuditContext:
         self._fetch_missing(digests)
         self.lacked_attachments |= any(map(self.may_lack, digests))
         found = ((digest, self.store.use_attachment(digest)) for digest in digests)
-        return {digest: each for digest, each in found if each is not None}
+        return {digest: attachment for digest, attachment in found if attachment is not None}
 
     def may_lack(self, digest: str | None) -> bool:
         """Whether an attachment is absent, and that says nothing."""
@@ -69,35 +71,45 @@ class AuditContext:
 
     def fetch_texts(self) -> None:
         """Ask for the period's texts and findings in few calls, and not for each by itself."""
-        named = (each for each in self.store.mentions() if each.content is not AttachmentKind.EVIDENCE)
-        digests = (each.digest for each in named if each.digest and self.period.has(each.at))
+        named = (
+            reference
+            for reference in self.store.mentions()
+            if reference.content is not AttachmentKind.EVIDENCE
+        )
+        digests = (
+            reference.digest for reference in named if reference.digest and self.period.has(reference.at)
+        )
         while self.fetch and (some := list(islice(digests, _TEXTS_AT_ONCE))):
             self._fetch_missing(some)
 
     def _fetch_missing(self, digests: Collection[str]) -> None:
-        unasked = (each for each in digests if each not in self._unavailable)
+        unasked = (digest for digest in digests if digest not in self._unavailable)
         if self.fetch and (missing := {each for each in unasked if not self.store.has_attachment(each)}):
             fetched = self.fetch(missing)
             for attachment in fetched.values():
                 self.store.keep(attachment)
             self._unavailable |= missing - fetched.keys()
 
-    def attached(self, case: CeremonyState) -> AttachmentSet:
-        return AttachmentSet(self.attachments(digests_to_read([case])))
+    def attached(self, ceremony_state: CeremonyState) -> AttachmentSet:
+        return AttachmentSet(self.attachments(digests_to_read([ceremony_state])))
 
     def text(self, digest: str | None) -> str | None:
         return AttachmentSet(self.attachments([digest] if digest else [])).text(digest)
 
     def cases(self, label: str) -> Iterator[CeremonyState]:
         """Yield each case once that has an entry with this label."""
-        return self.load(each.entry.ceremony or "" for each in self.store.scan(label))
+        return self.load(stored.entry.ceremony or "" for stored in self.store.scan(label))
 
     def load(self, requests: Iterable[str]) -> Iterator[CeremonyState]:
         return map(self.store.case, dict.fromkeys(requests))
 
     def committed(self, cases: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
         """Yield those that were committed in the period."""
-        return (each for each in cases if each.is_committed and self.period.has(each.chain[-1].entry.at))
+        return (
+            ceremony_state
+            for ceremony_state in cases
+            if ceremony_state.is_committed and self.period.has(ceremony_state.chain[-1].entry.at)
+        )
 
     def record(self, product: str, version: str) -> ReleaseRecord:
         cases = list(self.cases(index_keys.requests(product, version)))
@@ -106,7 +118,9 @@ class AuditContext:
         )
 
     def policies(self) -> Iterator[LoggedPolicy]:
-        return (LoggedPolicy.of(each.position, each.entry) for each in self.store.scan(index_keys.POLICIES))
+        return (
+            LoggedPolicy.of(stored.position, stored.entry) for stored in self.store.scan(index_keys.POLICIES)
+        )
 
     @cached_property
     def owners(self) -> dict[str, tuple[str, Key]]:
@@ -115,10 +129,14 @@ class AuditContext:
         for logged in self.policies():
             policy = logged.policy
             held = [
-                *((each.name, key) for each in (*policy.signers, *logged.root.signers) for key in each.keys),
-                *((each.name, each.key) for each in agent_keys_of(policy)),
-                *((witness_owner(each.name), each.key) for each in policy.log.witnesses),
-                *(("the release key", each.key) for each in policy.release_keys),
+                *(
+                    (signer.name, key)
+                    for signer in (*policy.signers, *logged.root.signers)
+                    for key in signer.keys
+                ),
+                *((key.name, key.key) for key in agent_keys_of(policy)),
+                *((witness_owner(witness.name), witness.key) for witness in policy.log.witnesses),
+                *(("the release key", key.key) for key in policy.release_keys),
                 ("the coordinator", policy.log.key),
             ]
             for name, key in held:
@@ -130,7 +148,7 @@ class AuditContext:
         """When a witness last cosigned.  What came later has only the log's key behind it."""
         for logged in self.store.find(index_keys.COSIGNATURES, newest=1):
             policy = next(
-                each.policy for each in self.policies() if each.policy.digest == logged.entry.policy
+                policy.policy for policy in self.policies() if policy.policy.digest == logged.entry.policy
             )
             return open_sighting(logged.entry, policy.log).at
         return None

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from quorumseal.proofs.strict_json.objects import JsonObject
-from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.terminal.times import time_text
 
 _MONTH: Final = r"2\d{3}-\d\d"
@@ -64,6 +64,6 @@ def _read_span(text: str) -> tuple[datetime, datetime]:
             first = datetime.fromisoformat(f"{text}T00:00Z")
             return first, first + timedelta(days=1)
         if re.fullmatch(_INSTANT, text, re.ASCII):
-            instant = cut_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
+            instant = truncate_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
             return instant, instant
     raise ArgumentTypeError("write 2027-01, 2027-01-04 or 2027-01-04T09:00Z")

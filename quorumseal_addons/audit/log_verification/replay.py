@@ -27,7 +27,7 @@ from quorumseal.rules.notes import (
     statement_notes,
 )
 from quorumseal.rules.policy_settings import unblocks_of
-from quorumseal.rules.state import LogState, StagedEntry, begin, count_note, fold
+from quorumseal.rules.state import LogState, StagedEntry, apply_note, stage_entry, start_log
 from quorumseal.rules.statements import open_declaration
 from quorumseal.terminal.screen import endless_meter
 from quorumseal.wire.transfer_files import Item, SplitViewProof
@@ -96,7 +96,7 @@ class Replay:
     @property
     def _is_covered(self) -> bool:
         """Whether a signed checkpoint covers all entries so far."""
-        return self.size == sum(each.size for each in self.logs)
+        return self.size == sum(log.size for log in self.logs)
 
     def _read_item(self, item: Item) -> None:
         match item:
@@ -120,19 +120,19 @@ class Replay:
             require(open_checkpoint(page.checkpoint, log.origin, keys) == state.checkpoint, "log.proof")
             size = state.size - state.first
             signed = SignedLog(origin=log.origin, first=state.first, size=size, checkpoint=page.checkpoint)
-            self.logs = [*(each for each in self.logs if each.origin != log.origin), signed]
+            self.logs = [*(signed_log for signed_log in self.logs if signed_log.origin != log.origin), signed]
 
     def _read_entry(self, entry: Entry) -> None:
         if not self.size:
-            self.state = begin(entry, self.store, pinned=None, at=self._at)
+            self.state = start_log(entry, self.store, pinned=None, at=self._at)
             return
         before = self.state
-        folded = fold(before, entry, self.store, at=self._at)
-        is_next_log = folded.state.first != before.first
+        staged = stage_entry(before, entry, self.store, at=self._at)
+        is_next_log = staged.state.first != before.first
         require(not is_next_log or self._is_covered, "log.proof")
-        if entry.at > before.ledger.at:
+        if entry.at > before.witness_state.at:
             self.conduct.pause(before)
-        self.state = self._judge(folded, before).keep(self.store)
+        self.state = self._judge(staged, before).save(self.store)
         self.conduct.follow(entry, before, self.state)
         for key in self.state.blocked - before.blocked:
             self.blocked_at.setdefault(key, entry.at)
@@ -140,31 +140,34 @@ class Replay:
         for key in (before.blocked - self.state.blocked).intersection(unblocks_of(self.state.policy)):
             self.unblocked_at[key] = entry.at
 
-    def _judge(self, folded: StagedEntry, before: LogState) -> StagedEntry:
+    def _judge(self, staged: StagedEntry, before: LogState) -> StagedEntry:
         """Return what counts of an entry, as ``advance`` does."""
-        entry = folded.entry
+        entry = staged.entry
         match entry.type:
             case EntryType.STATEMENT:
-                case = folded.state.open[entry.ceremony or ""]
-                said: tuple[Statement, Key] = case.request, case.ceremony.request_key
+                ceremony_state = staged.state.open_ceremonies[entry.ceremony or ""]
+                said: tuple[Statement, Key] = ceremony_state.request, ceremony_state.ceremony.request_key
                 if entry.previous is not None:
-                    said = case.ceremony.decisions[-1].decision, case.ceremony.decisions[-1].key
-                self.conduct.judge_statement(*said, case, entry, before)
+                    said = (
+                        ceremony_state.ceremony.decisions[-1].decision,
+                        ceremony_state.ceremony.decisions[-1].key,
+                    )
+                self.conduct.judge_statement(*said, ceremony_state, entry, before)
                 self._index(*said, entry)
             case EntryType.COMMIT | EntryType.ABORT:
                 self.conduct.judge_ending(entry, before)
-                self.store.keep_ended(before.open[entry.ceremony or ""], before.size)
+                self.store.keep_ended(before.open_ceremonies[entry.ceremony or ""], before.size)
             case EntryType.NOTE:
                 try:
-                    folded = count_note(folded, self.store)
+                    staged = apply_note(staged, self.store)
                 except QuorumsealError as error:
                     self.conduct.refuse_note(error, entry, before)
-                    return folded
-                if index_keys.COSIGNATURES not in folded.labels:
+                    return staged
+                if index_keys.COSIGNATURES not in staged.labels:
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
             case _:
                 pass  # the kernel has judged a status entry
-        return folded
+        return staged
 
     def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
         signer, request = statement.signer, request_of(statement)
@@ -206,7 +209,7 @@ def _signs_of(statement: Statement) -> list[AuditIndexKey]:
 def _attached_to(statement: Statement) -> Iterator[tuple[AttachmentKind, str | None]]:
     notes = statement_notes(statement)
     if isinstance(notes, RequestNotes):
-        yield from ((AttachmentKind.EVIDENCE, each.attachment) for each in notes.evidence)
+        yield from ((AttachmentKind.EVIDENCE, evidence.attachment) for evidence in notes.evidence)
         texts = [notes.reason]
     elif isinstance(notes, DecisionNotes):
         if notes.findings or isinstance(statement, Approval):

@@ -71,10 +71,10 @@ class TemporaryStore:
             self.label(logged.position, label)
         self._remember(logged)
 
-    def keep_ended(self, case: CeremonyState, position: int) -> None:
+    def keep_ended(self, ceremony_state: CeremonyState, position: int) -> None:
         """Spare every question the signatures that the replay has verified."""
-        if case.chain[0].position in self._remembered:
-            self._ended[case.request.digest] = case, position
+        if ceremony_state.chain[0].position in self._remembered:
+            self._ended[ceremony_state.request.digest] = ceremony_state, position
 
     def case(self, request: str) -> CeremonyState:
         return (

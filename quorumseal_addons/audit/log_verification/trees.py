@@ -23,7 +23,7 @@ class MerkleTree:
         return bytes(self._levels[level][index * HASH_SIZE : (index + 1) * HASH_SIZE])
 
     def frontier(self, size: int) -> Frontier:
-        return Frontier(size, tuple(self.node(*each) for each in frontier_nodes(size)))
+        return Frontier(size, tuple(self.node(*node) for node in frontier_nodes(size)))
 
 
 class MerkleTreeCache:
@@ -35,7 +35,7 @@ class MerkleTreeCache:
     def of(self, first: int) -> MerkleTree:
         if first not in self._built:
             self._built[first] = MerkleTree(
-                self._replay, next(each for each in self._replay.logs if each.first == first)
+                self._replay, next(log for log in self._replay.logs if log.first == first)
             )
         return self._built[first]
 

@@ -25,40 +25,44 @@ from quorumseal_addons.audit.queries.rows import AuditRow, Cell, texts
 
 
 def list_breaches(audit: AuditContext) -> Iterator[AuditRow]:
-    for each in audit.breaches:
+    for violation in audit.breaches:
         yield AuditRow(
-            at=each.at,
-            mark=Severity.ALARM,
-            says=each.says,
-            cells={"code": each.code, "position": each.position},
+            at=violation.at,
+            mark=Severity.CRITICAL,
+            says=violation.says,
+            cells={"code": violation.code, "position": violation.position},
         )
 
 
 def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
     """Texts can be erased on purpose.  But without findings, nobody knows what an approver was warned of."""
-    for each in audit.store.mentions():
-        if not audit.period.has(each.at) or each.content is AttachmentKind.EVIDENCE:
+    for reference in audit.store.mentions():
+        if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
-        if each.content is AttachmentKind.FINDINGS:
-            mark, is_missing, verb = Severity.ALARM, MISSING_FINDINGS in findings_of(each, audit), "found in"
+        if reference.content is AttachmentKind.FINDINGS:
+            severity, is_missing, verb = (
+                Severity.CRITICAL,
+                MISSING_FINDINGS in findings_of(reference, audit),
+                "found in",
+            )
         else:
-            mark, is_missing, verb = (
+            severity, is_missing, verb = (
                 Severity.WARNING,
-                not audit.attachments([each.digest or ""]),
+                not audit.attachments([reference.digest or ""]),
                 "wrote about",
             )
         if is_missing:
-            request = find_request(each.request, audit.store)
+            request = find_request(reference.request, audit.store)
             about = request_text(request) if request else "a block"
             yield AuditRow(
-                at=each.at,
-                mark=Severity.UNKNOWN if audit.may_lack(each.digest) else mark,
-                says=f"What {each.signer} {verb} {about} is missing, or cannot be read",
+                at=reference.at,
+                mark=Severity.UNKNOWN if audit.may_lack(reference.digest) else severity,
+                says=f"What {reference.signer} {verb} {about} is missing, or cannot be read",
                 cells={
                     "about": about,
-                    "signer": each.signer,
-                    "content": str(each.content),
-                    "digest": each.digest,
+                    "signer": reference.signer,
+                    "content": str(reference.content),
+                    "digest": reference.digest,
                 },
             )
 
@@ -68,28 +72,42 @@ def findings_of(mention: AttachmentReference, audit: AuditContext) -> tuple[Find
 
 
 def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.cases(AuditIndexKey.BREAK_GLASS):
-        if not audit.period.has(_date_of(case)):
+    for ceremony_state in audit.cases(AuditIndexKey.BREAK_GLASS):
+        if not audit.period.has(_date_of(ceremony_state)):
             continue
-        reports = [each for each in case.declared if isinstance(each.declaration, Report)]
-        ratified_at, reported_at = _find_ratification(case, audit), reports[0].at if reports else None
-        if case.is_committed:
-            ratification = _word_ratification(case, ratified_at, audit)
-            report = _word_report(case, reported_at, audit)
-            mark = min(ratification[0], report[0], key=lambda each: each.rank)
+        reports = [
+            declaration
+            for declaration in ceremony_state.declared
+            if isinstance(declaration.declaration, Report)
+        ]
+        ratified_at, reported_at = (
+            _find_ratification(ceremony_state, audit),
+            reports[0].at if reports else None,
+        )
+        if ceremony_state.is_committed:
+            ratification = _word_ratification(ceremony_state, ratified_at, audit)
+            report = _word_report(ceremony_state, reported_at, audit)
+            severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
             duties = f"{ratification[1]}; {report[1]}"
-            says = f"{_approvers_text(case)} released {case.release} by break-glass: {duties}"
+            says = f"{_approvers_text(ceremony_state)} released {ceremony_state.release} by break-glass: {duties}"
         else:
-            ended = "is open" if case.ending is None else f"ended as {case.ending}"
-            by = f" ({names_text(sorted(case.objectors))})" if case.ending is EndReason.REJECTED else ""
-            mark, says = Severity.WARNING, f"{_requester(case)}'s break-glass of {case.release} {ended}{by}"
-        written = [(each.signer, audit.text(each.text)) for each in case.declarations(Report)]
+            ended = "is open" if ceremony_state.ending is None else f"ended as {ceremony_state.ending}"
+            by = (
+                f" ({names_text(sorted(ceremony_state.objectors))})"
+                if ceremony_state.ending is EndReason.REJECTED
+                else ""
+            )
+            severity, says = (
+                Severity.WARNING,
+                f"{_requester(ceremony_state)}'s break-glass of {ceremony_state.release} {ended}{by}",
+            )
+        written = [(report.signer, audit.text(report.text)) for report in ceremony_state.declarations(Report)]
         row = describe_case(
-            case,
+            ceremony_state,
             audit,
             says,
-            mark,
-            ending=str(case.ending or "open"),
+            severity,
+            ending=str(ceremony_state.ending or "open"),
             ratified_at=ratified_at,
             reported_at=reported_at,
             report=written[0][1] if written else None,
@@ -98,10 +116,12 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
         yield replace(row, wrote=(*row.wrote, *told))
 
 
-def _find_ratification(case: CeremonyState, audit: AuditContext) -> datetime | None:
+def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> datetime | None:
     """Nothing links the two but their version and their files."""
-    request, after = case.request, case.chain[-1].position
-    for other in cases_of(audit.store, request.product, request.version) if case.is_committed else ():
+    request, after = ceremony_state.request, ceremony_state.chain[-1].position
+    for other in (
+        cases_of(audit.store, request.product, request.version) if ceremony_state.is_committed else ()
+    ):
         is_full = other.is_committed and other.request.action is Action.RELEASE
         if (
             is_full
@@ -113,124 +133,147 @@ def _find_ratification(case: CeremonyState, audit: AuditContext) -> datetime | N
 
 
 def _word_ratification(
-    case: CeremonyState, ratified_at: datetime | None, audit: AuditContext
+    ceremony_state: CeremonyState, ratified_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
-    until = case.ceremony.until or audit.at
+    until = ceremony_state.ceremony.until or audit.at
     if ratified_at is not None:
         return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had lapsed"
-    if standing_of(case, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
+    if standing_of(ceremony_state, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
         return Severity.WARNING, "revoked since"
-    return (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.ALARM, "never ratified")
+    return (
+        (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
+    )
 
 
 def _word_report(
-    case: CeremonyState, reported_at: datetime | None, audit: AuditContext
+    ceremony_state: CeremonyState, reported_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
     """By the settings of its own time: a later policy does not make a late report timely."""
-    settings = settings_of(case.ceremony.policy)
+    settings = settings_of(ceremony_state.ceremony.policy)
     if isinstance(settings, Unreadable):
         status = "not reported" if reported_at is None else "reported"
         return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
-    due = _date_of(case) + settings.report_within
+    due = _date_of(ceremony_state) + settings.report_within
     if reported_at is not None:
         return Severity.WARNING, "reported" if reported_at < due else "reported late"
     return (
         (Severity.WARNING, "not reported yet")
         if audit.at < due
-        else (Severity.ALARM, "its report is overdue")
+        else (Severity.CRITICAL, "its report is overdue")
     )
 
 
 def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.committed(audit.cases(AuditIndexKey.WAIVER)):
-        checks = tuple(sorted(case.request.waivers))
-        says = f"{_approvers_text(case)} approved {request_text(case.request)} without {names_text(checks)}"
-        yield describe_case(case, audit, says, checks=checks)
+    for ceremony_state in audit.committed(audit.cases(AuditIndexKey.WAIVER)):
+        checks = tuple(sorted(ceremony_state.request.waivers))
+        says = f"{_approvers_text(ceremony_state)} approved {request_text(ceremony_state.request)} without {names_text(checks)}"
+        yield describe_case(ceremony_state, audit, says, checks=checks)
 
 
 def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.committed(audit.cases(AuditIndexKey.LIFT)):
-        stops = audit.store.find(index_keys.revocations(case.request.product))
-        requests = {each.entry.digest: find_request(each.entry.ceremony, audit.store) for each in stops}
-        named = (requests.get(each) for each in sorted(case.request.lifts))
-        lifted = tuple(request_text(each) if each else "something that this log lacks" for each in named)
-        says = f"{_approvers_text(case)} approved {case.release}, and lifted {names_text(lifted)}"
-        yield describe_case(case, audit, says, lifted=lifted)
+    for ceremony_state in audit.committed(audit.cases(AuditIndexKey.LIFT)):
+        stops = audit.store.find(index_keys.revocations(ceremony_state.request.product))
+        requests = {stored.entry.digest: find_request(stored.entry.ceremony, audit.store) for stored in stops}
+        named = (requests.get(lifted) for lifted in sorted(ceremony_state.request.lifts))
+        lifted = tuple(
+            request_text(request) if request else "something that this log lacks" for request in named
+        )
+        says = f"{_approvers_text(ceremony_state)} approved {ceremony_state.release}, and lifted {names_text(lifted)}"
+        yield describe_case(ceremony_state, audit, says, lifted=lifted)
 
 
 def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
     """A rejection ends one request, and nothing keeps the requester from asking other people next."""
     refused = (
-        each
-        for each in audit.cases(AuditIndexKey.REJECTION)
-        if each.request.action.releases and each.objectors
+        ceremony_state
+        for ceremony_state in audit.cases(AuditIndexKey.REJECTION)
+        if ceremony_state.request.action.releases and ceremony_state.objectors
     )
-    for product, version in dict.fromkeys((each.request.product, each.request.version) for each in refused):
+    for product, version in dict.fromkeys(
+        (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in refused
+    ):
         objectors: set[str] = set()
-        for case in cases_of(audit.store, product, version):
-            if not case.request.action.releases:
+        for ceremony_state in cases_of(audit.store, product, version):
+            if not ceremony_state.request.action.releases:
                 continue
-            objectors |= case.objectors
-            if objectors and case.is_committed:
-                if audit.period.has(_date_of(case)):
+            objectors |= ceremony_state.objectors
+            if objectors and ceremony_state.is_committed:
+                if audit.period.has(_date_of(ceremony_state)):
                     who = tuple(sorted(objectors))
-                    what = f"{request_text(case.request)}, which {names_text(who)} had rejected"
-                    says = f"{_approvers_text(case)} approved {what}"
-                    yield describe_case(case, audit, says, rejected_by=who)
+                    what = f"{request_text(ceremony_state.request)}, which {names_text(who)} had rejected"
+                    says = f"{_approvers_text(ceremony_state)} approved {what}"
+                    yield describe_case(ceremony_state, audit, says, rejected_by=who)
                 objectors = set()
 
 
 def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.cases(AuditIndexKey.EXTENSION):
-        for each in case.declared:
-            if isinstance(said := each.declaration, Extension) and audit.period.has(each.at):
+    for ceremony_state in audit.cases(AuditIndexKey.EXTENSION):
+        for declaration in ceremony_state.declared:
+            if isinstance(said := declaration.declaration, Extension) and audit.period.has(declaration.at):
                 yield AuditRow(
-                    at=each.at,
+                    at=declaration.at,
                     mark=Severity.WARNING,
-                    says=f"{said.signer} extended {request_text(case.request)} to {time_text(said.deadline)}",
-                    cells={"release": case.release, "signer": said.signer, "deadline": said.deadline},
+                    says=f"{said.signer} extended {request_text(ceremony_state.request)} to {time_text(said.deadline)}",
+                    cells={
+                        "release": ceremony_state.release,
+                        "signer": said.signer,
+                        "deadline": said.deadline,
+                    },
                 )
 
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.committed(audit.cases(index_keys.revocations())):
-        until = case.ceremony.until
-        what = f"revoked {case.release}" if until is None else f"held {case.release} until {time_text(until)}"
-        yield describe_case(case, audit, f"{_approvers_text(case)} {what}", until=until)
+    for ceremony_state in audit.committed(audit.cases(index_keys.revocations())):
+        until = ceremony_state.ceremony.until
+        what = (
+            f"revoked {ceremony_state.release}"
+            if until is None
+            else f"held {ceremony_state.release} until {time_text(until)}"
+        )
+        yield describe_case(ceremony_state, audit, f"{_approvers_text(ceremony_state)} {what}", until=until)
 
 
 def describe_case(
-    case: CeremonyState, audit: AuditContext, says: str, mark: Severity = Severity.WARNING, /, **cells: Cell
+    ceremony_state: CeremonyState,
+    audit: AuditContext,
+    says: str,
+    severity: Severity = Severity.WARNING,
+    /,
+    **cells: Cell,
 ) -> AuditRow:
-    why = UNREADABLE_TEXT if isinstance(case.notes, Unreadable) else audit.text(case.notes.reason)
+    why = (
+        UNREADABLE_TEXT
+        if isinstance(ceremony_state.notes, Unreadable)
+        else audit.text(ceremony_state.notes.reason)
+    )
     return AuditRow(
-        at=_date_of(case),
-        mark=mark,
+        at=_date_of(ceremony_state),
+        mark=severity,
         says=says,
-        wrote=texts(why and f"{case.request.signer}: {why}"),
+        wrote=texts(why and f"{ceremony_state.request.signer}: {why}"),
         cells={
-            "release": case.release,
-            "action": str(case.request.action),
-            "requester": _requester(case),
-            "approvers": _approvers(case),
+            "release": ceremony_state.release,
+            "action": str(ceremony_state.request.action),
+            "requester": _requester(ceremony_state),
+            "approvers": _approvers(ceremony_state),
             "why": why,
             **cells,
         },
     )
 
 
-def _date_of(case: CeremonyState) -> datetime:
-    return case.ended_at or case.chain[0].entry.at
+def _date_of(ceremony_state: CeremonyState) -> datetime:
+    return ceremony_state.ended_at or ceremony_state.chain[0].entry.at
 
 
-def _requester(case: CeremonyState) -> str:
-    return case.request.on_behalf_of or case.request.signer
+def _requester(ceremony_state: CeremonyState) -> str:
+    return ceremony_state.request.on_behalf_of or ceremony_state.request.signer
 
 
-def _approvers(case: CeremonyState) -> tuple[str, ...]:
-    decisions = (each.decision for each in case.ceremony.decisions)
-    return tuple(sorted({each.signer for each in decisions if isinstance(each, Approval)}))
+def _approvers(ceremony_state: CeremonyState) -> tuple[str, ...]:
+    decisions = (decision.decision for decision in ceremony_state.ceremony.decisions)
+    return tuple(sorted({decision.signer for decision in decisions if isinstance(decision, Approval)}))
 
 
-def _approvers_text(case: CeremonyState) -> str:
-    return names_text(_approvers(case))
+def _approvers_text(ceremony_state: CeremonyState) -> str:
+    return names_text(_approvers(ceremony_state))

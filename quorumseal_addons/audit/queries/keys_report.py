@@ -22,7 +22,7 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import request_of, request_text, statement_noun
 from quorumseal_addons.audit.log_verification.replay import signed_by
@@ -52,9 +52,11 @@ def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
         # An agent's key may only have been dropped, so the key that fared worst speaks for all.
         loss = max(losses.values(), key=_severity)
         times = [
-            each for each in (loss.asked_at, loss.blocked_at, loss.unblocked_at, loss.revoked_at) if each
+            instant
+            for instant in (loss.asked_at, loss.blocked_at, loss.unblocked_at, loss.revoked_at)
+            if instant
         ]
-        if within := [each for each in times if audit.period.has(each)]:
+        if within := [instant for instant in times if audit.period.has(instant)]:
             yield _describe(loss, losses.keys(), within[0], audit)
 
 
@@ -98,8 +100,12 @@ def _describe(loss: KeyIncident, keys: Set[str], at: datetime, audit: AuditConte
         steps.append(f"the root unblocked it on {day_text(loss.unblocked_at)}")
     elif loss.blocked_at:
         steps.append("it is not revoked, so consumers count all that it signed")
-    rested = {case.release: case.request for case in _find_resting(loss, keys, audit)}
-    states = {name: audit.record(each.product, each.version).verdict for name, each in rested.items()}
+    rested = {
+        ceremony_state.release: ceremony_state.request for ceremony_state in _find_resting(loss, keys, audit)
+    }
+    states = {
+        name: audit.record(request.product, request.version).verdict for name, request in rested.items()
+    }
     void = tuple(name for name, verdict in states.items() if verdict.condition is Validity.REVOKED_KEY)
     again = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.PUBLISHED)
     lists = {
@@ -115,7 +121,7 @@ def _describe(loss: KeyIncident, keys: Set[str], at: datetime, audit: AuditConte
     )
     return AuditRow(
         at=at,
-        mark=Severity.ALARM
+        mark=Severity.CRITICAL
         if void or (loss.blocked_at and not (loss.revoked_at or loss.unblocked_at))
         else Severity.WARNING,
         says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
@@ -126,7 +132,7 @@ def _describe(loss: KeyIncident, keys: Set[str], at: datetime, audit: AuditConte
         wrote=texts(why),
         cells={
             "owner": loss.owner,
-            "keys": tuple(sorted(_fingerprint_of(each, audit) for each in keys)),
+            "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
             "blockers": tuple(sorted(loss.blockers)),
             "blocked_at": loss.blocked_at,
             "unblocked_at": loss.unblocked_at,
@@ -155,30 +161,40 @@ def _find_resting(loss: KeyIncident, keys: Set[str], audit: AuditContext) -> Ite
     if loss.good_until is None or (revoked_at := loss.revoked_at) is None:
         return
     start = last_good.position + 1 if (last_good := _find_last_good(loss, audit)) else 0
-    commits = takewhile(lambda each: each.entry.at <= revoked_at, audit.store.scan(index_keys.COMMITS, start))
-    for case in audit.load(each.entry.ceremony or "" for each in commits):
-        ceremony = case.ceremony
-        if case.request.action.releases:
-            standing = standing_of(case, audit.state, audit.store, at=audit.at)
-            witnesses = (each.key for each in ceremony.policy.log.witnesses if each.name in case.witnessed)
+    commits = takewhile(
+        lambda stored: stored.entry.at <= revoked_at, audit.store.scan(index_keys.COMMITS, start)
+    )
+    for ceremony_state in audit.load(stored.entry.ceremony or "" for stored in commits):
+        ceremony = ceremony_state.ceremony
+        if ceremony_state.request.action.releases:
+            validity = standing_of(ceremony_state, audit.state, audit.store, at=audit.at)
+            witnesses = (
+                witness.key
+                for witness in ceremony.policy.log.witnesses
+                if witness.name in ceremony_state.witnessed
+            )
             used = {
-                each.id
-                for each in (ceremony.request_key, *(each.key for each in ceremony.decisions), *witnesses)
+                key.id
+                for key in (
+                    ceremony.request_key,
+                    *(decision.key for decision in ceremony.decisions),
+                    *witnesses,
+                )
             }
-            falls = not count(ceremony, ceremony.policy, standing.void_keys).is_approved
-            if used & keys & standing.void_keys and (falls or standing.condition is Validity.REVOKED_KEY):
-                yield case
+            falls = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
+            if used & keys & validity.void_keys and (falls or validity.condition is Validity.REVOKED_KEY):
+                yield ceremony_state
 
 
 def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
     """Yield what a signer has signed with any key that they ever had, or what one key has."""
     keys = {key.id for name, key in audit.owners.values() if who in (name, key.id, fingerprint(key))}
     if not keys:
-        reason = f"No policy has ever listed a key as {as_word(who)}"
+        reason = f"No policy has ever listed a key as {shell_quote(who)}"
         raise UserFacingError("usage.arguments", reason, "Give a signer's name, or a key's fingerprint.")
     rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
     for logged in audit.policies():
-        signing = (each for each in logged.root.signers_of(logged.signed.policy) if each.key.id in keys)
+        signing = (listed for listed in logged.root.signers_of(logged.signed.policy) if listed.key.id in keys)
         for signer, key in signing if audit.period.has(logged.entry.at) else ():
             cells = {
                 "signer": signer.name,
@@ -196,13 +212,13 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
         if not audit.period.has(logged.entry.at):
             continue
         said = read_statement(read_body(logged.entry, Envelope).payload)
-        case = audit.store.case(request) if (request := request_of(said)) else None
+        ceremony_state = audit.store.case(request) if (request := request_of(said)) else None
         says, is_needed, is_void = f"{said.signer}'s {statement_noun(said)}", False, False
-        if case is not None:
-            says += f": {request_text(case.request)}"
-        if case is not None and case.is_committed and logged in case.chain:
-            is_needed = not count(case.ceremony, case.ceremony.policy, {key}).is_approved
-            is_void = key in standing_of(case, audit.state, audit.store, at=audit.at).void_keys
+        if ceremony_state is not None:
+            says += f": {request_text(ceremony_state.request)}"
+        if ceremony_state is not None and ceremony_state.is_committed and logged in ceremony_state.chain:
+            is_needed = not count(ceremony_state.ceremony, ceremony_state.ceremony.policy, {key}).is_approved
+            is_void = key in standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
             says += ", which needs it" if is_needed else ", which stands without it"
             says += "; the key was stolen by then" if is_void else ""
         yield AuditRow(
@@ -212,7 +228,7 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
             cells={
                 "signer": said.signer,
                 "what": statement_noun(said),
-                "release": case.release if case else None,
+                "release": ceremony_state.release if ceremony_state else None,
                 "needed": is_needed,
                 "key": _fingerprint_of(key, audit),
             },

@@ -49,8 +49,8 @@ def list_people(audit: AuditContext) -> Iterator[AuditRow]:
 
 
 def _posts_of(logged: LoggedPolicy) -> set[RoleAssignment]:
-    governors = {each.name for each in logged.root.signers}
-    signers = {each.name: (each.machine, tuple(sorted(each.roles))) for each in logged.policy.signers}
+    governors = {signer.name for signer in logged.root.signers}
+    signers = {signer.name: (signer.machine, tuple(sorted(signer.roles))) for signer in logged.policy.signers}
     everybody = dict.fromkeys(governors, (False, ())) | signers
     return {
         RoleAssignment(name=name, is_machine=is_machine, roles=roles, governs=name in governors)
@@ -59,9 +59,9 @@ def _posts_of(logged: LoggedPolicy) -> set[RoleAssignment]:
 
 
 def _describe(post: RoleAssignment, start: datetime, end: datetime | None, audit: AuditContext) -> AuditRow:
-    last = next((each.entry.at for each in audit.store.find(signed_by(post.name), newest=1)), None)
+    last = next((stored.entry.at for stored in audit.store.find(signed_by(post.name), newest=1)), None)
     places = [
-        *(each for each in post.roles if each != EVERYONE),
+        *(role for role in post.roles if role != EVERYONE),
         *(["the root"] if post.governs else []),
     ] or ["no role"]
     who = f"The machine {post.name}" if post.is_machine else post.name
@@ -82,7 +82,7 @@ def _describe(post: RoleAssignment, start: datetime, end: datetime | None, audit
 
 
 def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
-    return tuple(sorted({each.signer.name for each in logged.root.signers_of(logged.signed.policy)}))
+    return tuple(sorted({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)}))
 
 
 def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
@@ -95,17 +95,17 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
 
 def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -> AuditRow:
     found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
-    weaker = tuple(f"{each.about}: {each.text}" for each in found if each.weakens)
-    others = tuple(f"{each.about}: {each.text}" for each in found if not each.weakens)
+    weaker = tuple(f"{change.about}: {change.text}" for change in found if change.weakens)
+    others = tuple(f"{change.about}: {change.text}" for change in found if not change.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"
     if weaker:
-        only_keys = all(each.text.startswith(_NEW_KEYS) for each in found if each.weakens)
+        only_keys = all(change.text.startswith(_NEW_KEYS) for change in found if change.weakens)
         what = "listed new keys in the policy" if only_keys else "weakened the policy"
     return AuditRow(
         at=new.entry.at,
         mark=Severity.WARNING if weaker else Severity.FACT,
         says=f"{names_text(signers_of(new))} {what}",
-        details=(*weaker, *(f"Also {each}" for each in others)) if weaker else others,
+        details=(*weaker, *(f"Also {other}" for other in others)) if weaker else others,
         cells={
             "signers": signers_of(new),
             "weaker": weaker,
@@ -121,7 +121,8 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
         if not audit.period.has(new.entry.at):
             continue
         had, kept = (
-            {each.commit for each in read_body(log.entry, PolicyEntryBody).inherited} for log in (old, new)
+            {outcome.commit for outcome in read_body(log.entry, PolicyEntryBody).inherited}
+            for log in (old, new)
         )
         known, dropped = set[str](), list[str]()
         for logged in audit.store.scan(index_keys.COMMITS):
@@ -136,7 +137,7 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
             details.append(f"It took over {count_text(unseen, 'commit')} that this copy lacks")
         yield AuditRow(
             at=new.entry.at,
-            mark=Severity.ALARM if details else Severity.WARNING,
+            mark=Severity.CRITICAL if details else Severity.WARNING,
             says=f"{names_text(signers_of(new))} started a new log; the old one may have gone on",
             details=tuple(details),
             cells={

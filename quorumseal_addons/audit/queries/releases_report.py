@@ -44,7 +44,7 @@ def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
 
 
 def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
-    return (describe_release(each, record_of(each, audit), audit) for each in releases_in(audit))
+    return (describe_release(release, record_of(release, audit), audit) for release in releases_in(audit))
 
 
 def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]:
@@ -54,7 +54,9 @@ def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]
         text = f"{seed}\n{release_name(release.first_request)}"
         return sha256(text.encode(errors="surrogateescape")).hexdigest()
 
-    for each in nsmallest(size, (each for each in releases_in(audit) if each.was_approved), key=rank):
+    for each in nsmallest(
+        size, (dated_release for dated_release in releases_in(audit) if dated_release.was_approved), key=rank
+    ):
         row = describe_release(each, record_of(each, audit), audit)
         yield replace(row, cells={**row.cells, "rank": rank(each)})
 
@@ -65,11 +67,11 @@ def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
 
 def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
     name, main = release_name(release.first_request), record.request(record.main)
-    mark, words = verdict_words(record, Viewer())
+    severity, words = verdict_words(record, Viewer())
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in _seats_of(main, audit) if names)
     return AuditRow(
         at=release.at,
-        mark=mark,
+        mark=severity,
         says=f"{name} {words}",
         details=("; ".join([f"{main.requester} asked", *approvals]),),
         cells={
@@ -80,7 +82,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "approvals": approvals,
             "warnings": record.verdict.alarms + record.verdict.warnings,
             "waivers": main.waivers,
-            "files": tuple(f"{each.digest} {each.name}" for each in record.files),
+            "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
             "why": main.reason,
         },
     )
@@ -89,10 +91,13 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
 def _seats_of(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
     """A record seats those who count today.  An auditor asks who approved it then."""
     if request.ending is not EndReason.COMMITTED or not request.missing:
-        return [(role.role, [each.who for each in role.signed]) for role in request.seats]
-    case = audit.store.case(request.digest)
-    ceremony, void_keys = case.ceremony, standing_of(case, audit.state, audit.store, at=audit.at).void_keys
-    void = {each.decision.signer for each in ceremony.decisions if each.key.id in void_keys}
+        return [(role.role, [approval.who for approval in role.signed]) for role in request.seats]
+    ceremony_state = audit.store.case(request.digest)
+    ceremony, void_keys = (
+        ceremony_state.ceremony,
+        standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys,
+    )
+    void = {decision.decision.signer for decision in ceremony.decisions if decision.key.id in void_keys}
     return [
         (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
         for seat in count(ceremony, ceremony.policy, frozenset()).seats
@@ -101,19 +106,23 @@ def _seats_of(request: RequestRecord, audit: AuditContext) -> list[tuple[str, li
 
 def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
     decided = (
-        each.entry for each in audit.store.scan(AuditIndexKey.DECISION) if audit.period.has(each.entry.at)
+        stored.entry
+        for stored in audit.store.scan(AuditIndexKey.DECISION)
+        if audit.period.has(stored.entry.at)
     )
-    for case in audit.load(each.ceremony or "" for each in decided):
-        attached = audit.attached(case)
-        for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
+    for ceremony_state in audit.load(entry.ceremony or "" for entry in decided):
+        attached = audit.attached(ceremony_state)
+        for logged, signed in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
                 continue
             said, is_yes = signed.decision, isinstance(signed.decision, Approval)
             verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
             # A signer may name any role; only those that the policy gives them are told.
-            roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
+            roles = tuple(
+                sorted(said.roles & ceremony_state.ceremony.policy.roles_held(said.signer, signed.key))
+            )
             reason = attached.reason(said)
-            named = [each for each in roles if each != EVERYONE]
+            named = [role for role in roles if role != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", despite {warnings_text(despite)}" if despite else ""
             renews = attached.renews(said)
@@ -121,11 +130,11 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             yield AuditRow(
                 at=logged.entry.at,
                 mark=Severity.WARNING if despite else Severity.FACT,
-                says=f"{said.signer} {verb} {request_text(case.request)}{how}",
+                says=f"{said.signer} {verb} {request_text(ceremony_state.request)}{how}",
                 wrote=texts(reason),
                 cells={
-                    "release": case.release,
-                    "action": str(case.request.action),
+                    "release": ceremony_state.release,
+                    "action": str(ceremony_state.request.action),
                     "signer": said.signer,
                     "decision": verb,
                     "roles": roles,

@@ -29,7 +29,7 @@ class AuditRow(Frozen):
 
     @property
     def needs_explaining(self) -> bool:
-        return self.mark in (Severity.ALARM, Severity.WARNING)
+        return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     def to_json(self) -> Plain:
         return plain({"at": self.at, "mark": self.mark, "says": self.says, **self.cells})
@@ -47,7 +47,7 @@ def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]
 
 
 def _write_line(cells: Iterable[Cell]) -> str:
-    return ",".join(f'"{_write_cell(each)}"' for each in cells) + "\r\n"
+    return ",".join(f'"{_write_cell(cell)}"' for cell in cells) + "\r\n"
 
 
 def _write_cell(cell: Cell) -> str:

@@ -36,7 +36,7 @@ class AuditSummary(Frozen):
     @property
     def mark(self) -> Severity:
         marks = (row.mark for rows in self.to_explain.values() for row in rows)
-        return min(marks, key=lambda each: each.rank, default=Severity.PROVED)
+        return min(marks, key=lambda severity: severity.rank, default=Severity.PROVED)
 
 
 def summarise(audit: AuditContext, answered: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
@@ -57,7 +57,7 @@ def ask_headed(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
 def find_gaps(audit: AuditContext) -> list[str]:
     """Return why the answers so far may be incomplete."""
     since, until, gaps = audit.period.since, audit.period.until, [*audit.doubts]
-    if any(each is not None and audit.at < each for each in (since, until)):
+    if any(instant is not None and audit.at < instant for instant in (since, until)):
         gaps.append(f"The log ends on {time_text(audit.at)}, before the period does")
     if audit.lacked_attachments:
         gaps.append("This copy lacks some findings or texts, so warnings may be untold. A pack has them all")
@@ -72,7 +72,7 @@ def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, st
     if broken:
         more = f"; and people have {bent} to explain" if summary.count > broken else ""
         return (
-            Severity.ALARM,
+            Severity.CRITICAL,
             f"{organisation}'s coordinator broke its rules: {count_text(broken, 'breach', 'breaches')}{more}",
         )
     if summary.count:

@@ -26,25 +26,29 @@ _BASELINE: Final = "baseline"
 
 
 def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
-    for case in audit.load(_find_warned(audit)):
-        attached, approvals = audit.attached(case), _approvals_of(case)
+    for ceremony_state in audit.load(_find_warned(audit)):
+        attached, approvals = audit.attached(ceremony_state), _approvals_of(ceremony_state)
         shown, unknown = _read_found(approvals, attached)
-        if not (seen := [each for each in shown if each.finding.is_warning]) and not unknown:
+        if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
             continue  # only somebody who rejected it was warned
         reasons = [
-            (each.decision.signer, text) for each in approvals if (text := attached.reason(each.decision))
+            (decision.decision.signer, text)
+            for decision in approvals
+            if (text := attached.reason(decision.decision))
         ]
-        who = {name for each in seen for name in each.signed_by}
+        who = {name for shared in seen for name in shared.signed_by}
         silent = sorted(who - {name for name, _ in reasons})
         excuses = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
-        found = tuple(_quote(each, "shown to") for each in seen)
+        found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_case(
-            case,
+            ceremony_state,
             audit,
-            _word_warned(case, seen) if seen else f"{request_text(case.request)} may have had warnings",
+            _word_warned(ceremony_state, seen)
+            if seen
+            else f"{request_text(ceremony_state.request)} may have had warnings",
             seen[0].finding.mark if seen else Severity.UNKNOWN,
             warned=tuple(sorted(who)),
-            despite=tuple(sorted({each.finding.code for each in seen})),
+            despite=tuple(sorted({shared.finding.code for shared in seen})),
             reasons=excuses,
             found=found,
             unknown=unknown,
@@ -56,26 +60,28 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
 
 def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
     """A phone looks into no file, and who signs for a colleague's warning has not found it."""
-    for case in audit.load(_find_warned(audit)):
-        approvals = [each for each in _approvals_of(case) if not each.key.is_passkey]
-        shown, unknown = _read_found(approvals, audit.attached(case))
-        agents = {each.decision.signer for each in approvals}
+    for ceremony_state in audit.load(_find_warned(audit)):
+        approvals = [decision for decision in _approvals_of(ceremony_state) if not decision.key.is_passkey]
+        shown, unknown = _read_found(approvals, audit.attached(ceremony_state))
+        agents = {decision.decision.signer for decision in approvals}
         differing = [
-            each for each in shown if _is_compared(each.finding) and agents - {*each.signed_by, *unknown}
+            shared
+            for shared in shown
+            if _is_compared(shared.finding) and agents - {*shared.signed_by, *unknown}
         ]
         if len(agents) == 1 or not (differing or unknown):
             continue
         is_odd = any(
-            each.finding.is_warning and each.finding.code not in NOT_FOUND_BY_ALL for each in differing
+            shared.finding.is_warning and shared.finding.code not in NOT_FOUND_BY_ALL for shared in differing
         )
-        found = tuple(_quote(each, "only") for each in differing)
+        found = tuple(_quote(shared, "only") for shared in differing)
         verb = "found" if differing else "may have found"
         row = describe_case(
-            case,
+            ceremony_state,
             audit,
-            f"{_signers_text(sorted(agents), case)} {verb} different things in {request_text(case.request)}",
+            f"{_signers_text(sorted(agents), ceremony_state)} {verb} different things in {request_text(ceremony_state.request)}",
             Severity.WARNING if is_odd else Severity.UNKNOWN if unknown else Severity.FACT,
-            differ=tuple(sorted({each.finding.code for each in differing})),
+            differ=tuple(sorted({shared.finding.code for shared in differing})),
             found=found,
             unknown=unknown,
         )
@@ -85,15 +91,15 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
 def _find_warned(audit: AuditContext) -> Iterator[str]:
     """Approvals come before their commit, so those before the period count too."""
     committed = {
-        each.entry.ceremony
-        for each in audit.store.scan(index_keys.COMMITS)
-        if audit.period.has(each.entry.at)
+        stored.entry.ceremony
+        for stored in audit.store.scan(index_keys.COMMITS)
+        if audit.period.has(stored.entry.at)
     }
-    for each in audit.store.mentions():
-        if each.content is AttachmentKind.FINDINGS and each.request in committed:
-            is_warned = any(finding.is_warning for finding in findings_of(each, audit))
-            if is_warned and not audit.may_lack(each.digest):  # of a copy's gaps, the answer speaks once
-                yield each.request or ""
+    for reference in audit.store.mentions():
+        if reference.content is AttachmentKind.FINDINGS and reference.request in committed:
+            is_warned = any(finding.is_warning for finding in findings_of(reference, audit))
+            if is_warned and not audit.may_lack(reference.digest):  # of a copy's gaps, the answer speaks once
+                yield reference.request or ""
 
 
 def _is_compared(finding: Finding) -> bool:
@@ -102,40 +108,46 @@ def _is_compared(finding: Finding) -> bool:
     return finding.code == _BASELINE or (finding.is_warning and is_own)
 
 
-def _approvals_of(case: CeremonyState) -> list[SignedDecision]:
+def _approvals_of(ceremony_state: CeremonyState) -> list[SignedDecision]:
     """Also those that have no seat, or were followed by another: none takes a finding back."""
-    return [each for each in case.ceremony.decisions if isinstance(each.decision, Approval)]
+    return [
+        decision for decision in ceremony_state.ceremony.decisions if isinstance(decision.decision, Approval)
+    ]
 
 
 def _read_found(
     approvals: Iterable[SignedDecision], attached: AttachmentSet
 ) -> tuple[list[SharedFinding], tuple[str, ...]]:
     """Return what can be read, and whose findings cannot."""
-    shared = merge_findings((each.decision for each in approvals), attached)
-    unknown = next((each.signed_by for each in shared if each.finding == MISSING_FINDINGS), ())
-    return [each for each in shared if each.finding != MISSING_FINDINGS], unknown
+    shared = merge_findings((decision.decision for decision in approvals), attached)
+    unknown = next((finding.signed_by for finding in shared if finding.finding == MISSING_FINDINGS), ())
+    return [finding for finding in shared if finding.finding != MISSING_FINDINGS], unknown
 
 
-def _word_warned(case: CeremonyState, seen: Iterable[SharedFinding]) -> str:
+def _word_warned(ceremony_state: CeremonyState, seen: Iterable[SharedFinding]) -> str:
     """Each machine finds its own warnings, and nobody answers for those of a colleague."""
     codes: dict[str, set[str]] = defaultdict(set)
-    for each in seen:
-        for name in each.signed_by:
-            codes[name].add(each.finding.code)
+    for shared in seen:
+        for name in shared.signed_by:
+            codes[name].add(shared.finding.code)
     alike: dict[frozenset[str], list[str]] = defaultdict(list)
     for name in sorted(codes):
         alike[frozenset(codes[name])].append(name)
     (who, what), *others = (
-        (_signers_text(names, case), warnings_text(each)) for each, names in alike.items()
+        (_signers_text(names, ceremony_state), warnings_text(each)) for each, names in alike.items()
     )
-    first = f"{who} approved {request_text(case.request)} despite {what}"
+    first = f"{who} approved {request_text(ceremony_state.request)} despite {what}"
     return "; ".join([first, *(f"{who} despite {what}" for who, what in others)])
 
 
-def _signers_text(names: Sequence[str], case: CeremonyState) -> str:
-    by_agent = {each.decision.signer for each in _approvals_of(case) if not each.key.is_passkey}
+def _signers_text(names: Sequence[str], ceremony_state: CeremonyState) -> str:
+    by_agent = {
+        decision.decision.signer for decision in _approvals_of(ceremony_state) if not decision.key.is_passkey
+    }
     how = {name: " (by passkey)" for name in names if name not in by_agent}
-    how |= {each.name: " (a machine)" for each in case.ceremony.policy.signers if each.machine}
+    how |= {
+        signer.name: " (a machine)" for signer in ceremony_state.ceremony.policy.signers if signer.machine
+    }
     return names_text((name + how.get(name, "") for name in names), limit=len(names))
 
 

@@ -23,7 +23,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, cases_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.proposals import open_enrollment
-from quorumseal.rules.state import LogState, case_of
+from quorumseal.rules.state import LogState, get_ceremony_state
 from quorumseal.rules.statements import find_decided_request
 from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.wire.messages import read_object
@@ -59,26 +59,31 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
     no attachment is given out.
     """
     with host.log() as (state, history):
-        case = _find_case(request, state, history)
-        keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+        ceremony_state = _find_case(request, state, history)
+        keys = (
+            key
+            for signer in ceremony_state.ceremony.policy.signers
+            if signer.name == name
+            for key in signer.keys
+        )
         require(any(_is_of(page, key, state) for key in keys), NOT_ASKED)
-        cases = cases_of(history, case.request.product, case.request.version)
+        cases = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
         records = record_requests(cases, {}, state, history, AttachmentSet({}), at=host.now())
-        record = next(each for each in records if each.digest == request)
-        signed = load_policy(history, case.request.policy).signed
-        standing = "open" if record.is_open else _ending_of(case, host, state, history)
-    attachments = host.attachments(digests_to_read([case])) if record.is_open else {}
+        record = next(record for record in records if record.digest == request)
+        signed = load_policy(history, ceremony_state.request.policy).signed
+        standing = "open" if record.is_open else _ending_of(ceremony_state, host, state, history)
+    attachments = host.attachments(digests_to_read([ceremony_state])) if record.is_open else {}
     decisions = (
         read_body(logged.entry, Envelope).to_json()
-        for logged, each in zip(case.chain[1:], case.ceremony.decisions, strict=False)
-        if not (isinstance(each.decision, Approval) and each.key.id in state.blocked)
+        for logged, decision in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False)
+        if not (isinstance(decision.decision, Approval) and decision.key.id in state.blocked)
     )
     return {
         "root": encode_base64(signed.roots[-1].payload),
         "policy": encode_base64(signed.policy.payload),
-        "request": read_body(case.chain[0].entry, Envelope).to_json(),
+        "request": read_body(ceremony_state.chain[0].entry, Envelope).to_json(),
         "decisions": [*decisions],
-        "attachments": {digest: encode_base64(each.data) for digest, each in attachments.items()},
+        "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": standing,
         "until": instant_text(record.commits_at or record.deadline),
         "ratifies": record.ratifies,
@@ -98,10 +103,10 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     with host.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
         require(any(_is_of(page, signer.key, state) for signer in signers), NOT_ASKED)
-        case = _find_case(find_decided_request(envelope.payload) or "", state, history)
-    if not case.has_decision(digest_of(envelope.payload)):
-        require(case.ending is None, "ceremony.ended", release=case.release)
-        host.submit(envelope, [Attachment(data=each) for each in sent.attachments])
+        ceremony_state = _find_case(find_decided_request(envelope.payload) or "", state, history)
+    if not ceremony_state.has_decision(digest_of(envelope.payload)):
+        require(ceremony_state.ending is None, "ceremony.ended", release=ceremony_state.release)
+        host.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
     return {}
 
 
@@ -137,16 +142,16 @@ def _read_signed(body: bytes) -> SignedSubmission:
 
 def _find_case(request: str, state: LogState, history: LogHistory) -> CeremonyState:
     require(bool(history.find(index_keys.ceremony(request), newest=1)), NOT_ASKED)
-    return case_of(request, state, history)
+    return get_ceremony_state(request, state, history)
 
 
 def _is_of(page: str, key: Key, state: LogState) -> bool:
     return key.is_passkey and key.application == page and key.id not in state.blocked
 
 
-def _ending_of(case: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
-    if not case.is_committed:
+def _ending_of(ceremony_state: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+    if not ceremony_state.is_committed:
         return "ended"
-    if not case.request.action.releases:
+    if not ceremony_state.request.action.releases:
         return "stopping"
-    return _STANDINGS.get(standing_of(case, state, history, at=host.now()).condition, "stopped")
+    return _STANDINGS.get(standing_of(ceremony_state, state, history, at=host.now()).condition, "stopped")

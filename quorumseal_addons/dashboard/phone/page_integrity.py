@@ -51,7 +51,7 @@ def _check_page(page: str) -> None:
 
     client, body = HttpClient(seconds=_MAX_SECONDS), bytearray()
     try:
-        with client.open("GET", read_http_address(f"{page}/"), {}) as (answer, pieces):
+        with client.open("GET", read_http_address(f"{page}/"), {}) as (response, pieces):
             for piece in pieces:
                 body += piece
                 if len(body) > _MAX_PAGE_BYTES:
@@ -59,7 +59,7 @@ def _check_page(page: str) -> None:
     except HttpRequestError as error:
         reason = f"{page} was not compared: {error}"
         raise UserFacingError("phone.page", reason, "Let this machine reach it.") from None
-    if not is_our_page(bytes(body)) or not _LEADING_HEADERS.isdisjoint(answer.headers):
+    if not is_our_page(bytes(body)) or not _LEADING_HEADERS.isdisjoint(response.headers):
         raise UserFacingError(
             "phone.page",
             f"{page} shows another page than this version writes, so it could deceive them",

@@ -41,9 +41,9 @@ class OrganizationView:
     def members(self) -> Iterator[Member]:
         policy = self._state.policy
         posts = {
-            "machine": {each.name for each in policy.signers if each.machine},
-            "root": {each.name for each in self._state.root.signers},
-            "witness": {witness_owner(each.name) for each in policy.log.witnesses},
+            "machine": {signer.name for signer in policy.signers if signer.machine},
+            "root": {signer.name for signer in self._state.root.signers},
+            "witness": {witness_owner(witness.name) for witness in policy.log.witnesses},
         }
         for signer in policy.signers:
             yield Member(
@@ -57,12 +57,12 @@ class OrganizationView:
         """Yield products with their rules."""
         rules = self._state.policy.rules
         for products in dict.fromkeys(rule.products for rule in rules):
-            theirs = (each for each in rules if each.products == products)
-            yield all_of(products), [(str(each.action), rule_text(each)) for each in theirs]
+            theirs = (rule for rule in rules if rule.products == products)
+            yield all_of(products), [(str(rule.action), rule_text(rule)) for rule in theirs]
 
     def settings(self) -> list[Line]:
         lines = describe(self._state.root, self._state.policy)
-        return [each for each in lines if each[0] not in _SHOWN_BY_THEMSELVES and not each[0].startswith(" ")]
+        return [line for line in lines if line[0] not in _SHOWN_BY_THEMSELVES and not line[0].startswith(" ")]
 
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
@@ -77,11 +77,11 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
         is_new_log = old.policy.log.origin != new.policy.log.origin
         yield AuditNote(
             at=new.entry.at,
-            mark=Severity.WARNING if is_new_log or any(each.weakens for each in found) else Severity.FACT,
+            mark=Severity.WARNING if is_new_log or any(change.weakens for change in found) else Severity.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple(f"{'Weaker, ' * each.weakens}{each.about}: {each.text}" for each in found),
+            details=tuple(f"{'Weaker, ' * change.weakens}{change.about}: {change.text}" for change in found),
         )
 
 
 def _signers(logged: LoggedPolicy) -> str:
-    return all_of({each.signer.name for each in logged.root.signers_of(logged.signed.policy)})
+    return all_of({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)})

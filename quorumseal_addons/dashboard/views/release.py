@@ -45,27 +45,35 @@ class ReleaseView:
         self.record, self.main, self.badge = record, record.request(record.main), badge_of(record)
         self.name = f"{record.product}@{record.version}"
         self.requests = sorted(
-            (each for each in record.requests if each.is_open or each is self.main),
-            key=lambda each: not each.is_open,
+            (
+                request_record
+                for request_record in record.requests
+                if request_record.is_open or request_record is self.main
+            ),
+            key=lambda request: not request.is_open,
         )
-        shown = (each for request in (self.main, *self.requests) for each in request.findings)
-        self.findings = sorted(dict.fromkeys(shown), key=lambda each: each.finding.mark.rank)
-        self.warnings = [each for each in record.findings if each.finding.is_warning]
+        shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
+        self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.mark.rank)
+        self.warnings = [finding for finding in record.findings if finding.finding.is_warning]
         self.witnesses = list(map(witness_owner, record.witnesses))
-        self.says_not_judged = any(is_routine(each.finding) for each in self.findings)
+        self.says_not_judged = any(is_routine(finding.finding) for finding in self.findings)
         self.events = record.timeline[-MAX_EVENTS:]
-        self._found: set[SharedFinding] = {each for request in record.requests for each in request.findings}
+        self._found: set[SharedFinding] = {
+            finding for request in record.requests for finding in request.findings
+        }
 
     @property
     def warned(self) -> list[str]:
         """Who has approved the main request despite a warning."""
-        return sorted(each.who for role in self.main.seats for each in role.signed if each.despite)
+        return sorted(
+            approval.who for role in self.main.seats for approval in role.signed if approval.despite
+        )
 
     def despite(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
         """Return the warnings that somebody was shown, the worst first."""
-        theirs = {each.finding for each in self._found if who in each.signed_by}
-        shown = (each for each in theirs if each.is_warning and each.code in codes)
-        return sorted(shown, key=lambda each: (each.mark.rank, each.code, each.says))
+        theirs = {shared.finding for shared in self._found if who in shared.signed_by}
+        shown = (their for their in theirs if their.is_warning and their.code in codes)
+        return sorted(shown, key=lambda finding: (finding.mark.rank, finding.code, finding.says))
 
     def banners(self) -> Iterator[Banner]:
         """Yield what is out of the ordinary, but for findings."""
@@ -95,7 +103,7 @@ class ReleaseView:
                 )
 
     def _with_only(self, task: PendingAction, request: str | None) -> ReleaseRecord:
-        steps = tuple(each for each in self.record.next if (each.do, each.request) == (task, request))
+        steps = tuple(step for step in self.record.next if (step.do, step.request) == (task, request))
         return replace(self.record, next=steps)
 
     def is_new_day(self, number: int) -> bool:

@@ -86,17 +86,19 @@ def is_routine(finding: Finding) -> bool:
 
 
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
-    return tuple(sorted(each.who for role in request.seats for each in role.signed))
+    return tuple(sorted(approval.who for role in request.seats for approval in role.signed))
 
 
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
     """Findings and approvals are those of the main request, unless another is named."""
     request, verdict = about or record.request(record.main), record.verdict
     released = (
-        each for each in record.requests if each.action.releases and each.ending is EndReason.COMMITTED
+        request
+        for request in record.requests
+        if request.action.releases and request.ending is EndReason.COMMITTED
     )
     first = next(released, None)
-    found = [each.finding for each in request.findings]
+    found = [shared.finding for shared in request.findings]
     warnings = sum(each.is_warning for each in found)
     stops = about is not None and not request.action.releases
     return ReleaseRow(
@@ -104,7 +106,9 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         version=record.version,
         first_request=record.requests[0].digest,
         badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
-        worst=min(found, key=lambda each: (is_routine(each), each.mark is Severity.CLAIM), default=None),
+        worst=min(
+            found, key=lambda finding: (is_routine(finding), finding.mark is Severity.CLAIM), default=None
+        ),
         more_warnings=max(warnings - 1, 0),
         signed=signers_of(request),
         needed=sum(role.needs for role in request.seats),
@@ -123,7 +127,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
 def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     """Return a row for each open request; without any, one for the most pressing thing that is owed."""
     rows = []
-    for request in (each for each in record.requests if each.is_open):
+    for request in (request for request in record.requests if request.is_open):
         ends = [request.commits_at or request.deadline]
         if request.ratifies and record.verdict.until and record.verdict.state is not ReleaseState.WAITING:
             ends.append(record.verdict.until)
@@ -133,7 +137,7 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
         )
     if rows or not record.next:
         return rows
-    step = max(record.next, key=lambda each: list(PendingAction).index(each.do))
+    step = max(record.next, key=lambda step: list(PendingAction).index(step.do))
     until = None if step.do is PendingAction.REPORT else record.verdict.until
     task = _OWED.get(step.do, "to witness")
     return [WaitingRow(release=row_of(record), awaits=step.who, task=task, until=until)]

@@ -52,16 +52,18 @@ class Totals(Frozen):
 
 
 def add_up(rows: Sequence[ReleaseRow]) -> Totals:
-    released = sorted((each for each in rows if each.took is not None), key=lambda each: each.at)
-    ordinary = [_minutes(each) for each in released if not each.by_break_glass]
+    released = sorted(
+        (release_row for release_row in rows if release_row.took is not None), key=lambda row: row.at
+    )
+    ordinary = [_minutes(release_row) for release_row in released if not release_row.by_break_glass]
     middle = median(ordinary) if ordinary else None
     return Totals(
-        ended=sum(each.has_ended for each in rows),
+        ended=sum(row.has_ended for row in rows),
         released=len(released),
-        warned=sum(each.is_warned for each in released),
+        warned=sum(row.is_warned for row in released),
         break_glass=len(released) - len(ordinary),
-        unratified=sum(each.is_provisional for each in released),
-        stopped=sum(each.is_stopped for each in released),
+        unratified=sum(row.is_provisional for row in released),
+        stopped=sum(row.is_stopped for row in released),
         median=None if middle is None else timedelta(minutes=middle),
         chart=_draw(released[-MAX_BARS:], middle) if released else None,
     )
@@ -73,7 +75,7 @@ def _minutes(row: ReleaseRow) -> float:
 
 def _draw(rows: Sequence[ReleaseRow], middle: float | None) -> Chart:
     longest = max(middle or 0, *map(_minutes, rows))
-    half = next((each for each in _HALVES if 2 * each >= longest), 1440 * ceil(longest / 2880))
+    half = next((halve for halve in _HALVES if 2 * halve >= longest), 1440 * ceil(longest / 2880))
     slot, every = 100 / len(rows), ceil(len(rows) / _MAX_LABELS)
 
     def height(minutes: float) -> float:

@@ -11,7 +11,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import instant_text
-from quorumseal.governance.formatting import code_of_log
+from quorumseal.governance.formatting import format_log_verification_code
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks
@@ -37,9 +37,9 @@ class PageHandlers:
     """``asked`` has the words of the path and of the query; any may be hostile."""
 
     def __init__(
-        self, host: SubscriberHost, settings: PagesSettings, reading: LogSnapshot, asked: Mapping[str, str]
+        self, host: SubscriberHost, settings: PagesSettings, snapshot: LogSnapshot, asked: Mapping[str, str]
     ) -> None:
-        self._host, self._settings, self._reading, self._asked = host, settings, reading, asked
+        self._host, self._settings, self._reading, self._asked = host, settings, snapshot, asked
 
     def size(self) -> Response:
         return PlainTextResponse(str(self._reading.state.size))
@@ -50,8 +50,8 @@ class PageHandlers:
         waiting = [row for record in self._reading.waiting() for row in waiting_rows(record)]
         return self._page(
             "releases",
-            waiting=sorted(waiting, key=lambda each: (each.until is None, each.until or at)),
-            rows=[each for each in rows if each.has_ended],
+            waiting=sorted(waiting, key=lambda row: (row.until is None, row.until or at)),
+            rows=[release_row for release_row in rows if release_row.has_ended],
             totals=add_up(rows) if is_whole else None,
             **self._months_around(month),
         )
@@ -81,9 +81,12 @@ class PageHandlers:
         """A link to the approval page lets its holder read quotes, so it stands only behind a sign-in."""
         record, state = self._record(), self._reading.state
         passkeys = {
-            step.request: {name: link for name in step.who if (link := find_passkey_link(name, case, state))}
+            step.request: {
+                name: link for name in step.who if (link := find_passkey_link(name, ceremony_state, state))
+            }
             for step in record.next
-            if self._settings.behind_sign_in and (case := state.open.get(step.request or ""))
+            if self._settings.behind_sign_in
+            and (ceremony_state := state.open_ceremonies.get(step.request or ""))
         }
         return self._page("release", page=ReleaseView(record), passkeys=passkeys)
 
@@ -101,7 +104,7 @@ class PageHandlers:
         records, is_whole = self._reading.month(month)
         notes = note_exceptions(records, month.has)
         notes["Weakened policies and new keys"] = [
-            each for each in note_policies(history) if month.has(each.at) and each.mark is Severity.WARNING
+            note for note in note_policies(history) if month.has(note.at) and note.mark is Severity.WARNING
         ]
         notes["Lost or stolen keys"] = [
             AuditNote(
@@ -111,7 +114,7 @@ class PageHandlers:
             if month.has(at := logged.entry.at)
         ]
         marks = [note.mark for each in notes.values() for note in each]
-        worst = min(marks, key=lambda each: each.rank, default=Severity.FACT)
+        worst = min(marks, key=lambda severity: severity.rank, default=Severity.FACT)
         says = (
             f"{count_text(len(marks), 'thing')} to explain" if marks else "The coordinator lists no exception"
         )
@@ -120,7 +123,7 @@ class PageHandlers:
             verdict=(worst, says) if is_whole else (Severity.UNKNOWN, "This month is too long for a page"),
             notes=notes,
             gaps=[] if is_whole else [f"Only its newest {MAX_RELEASES} releases were read"],
-            code=code_of_log(self._reading.state),
+            code=format_log_verification_code(self._reading.state),
             **self._months_around(month),
         )
 
@@ -145,7 +148,7 @@ class PageHandlers:
     def _rows(self, month: Month) -> tuple[list[ReleaseRow], bool]:
         records, is_whole = self._reading.month(month)
         rows = (row for row in map(row_of, records) if month.has(row.at))
-        return sorted(rows, key=lambda each: each.at, reverse=True), is_whole
+        return sorted(rows, key=lambda row: row.at, reverse=True), is_whole
 
     def _page(self, template: str, **values: object) -> Response:
         state = self._reading.state

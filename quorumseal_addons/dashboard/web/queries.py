@@ -76,13 +76,16 @@ class LogSnapshot:
     def waiting(self) -> Iterator[ReleaseRecord]:
         """Yield what is open, lacks a witness, or was released by break-glass lately."""
         broken = (
-            each.entry.ceremony or ""
+            stored.entry.ceremony or ""
             for product in self._products()
-            for each in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
-            if self.at - each.entry.at < _BREAK_GLASS_OWES
+            for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
+            if self.at - stored.entry.at < _BREAK_GLASS_OWES
         )
-        unwitnessed = (each.request for each in self.state.witnessing.commits)
-        asked = ((each.request.product, each.request.version) for each in self.state.open.values())
+        unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
+        asked = (
+            (ceremony_state.request.product, ceremony_state.request.version)
+            for ceremony_state in self.state.open_ceremonies.values()
+        )
         return self.records((*asked, *map(self._name_of, (*broken, *unwitnessed))))
 
     def first_month(self) -> Month:
@@ -96,8 +99,10 @@ class LogSnapshot:
     def month(self, month: Month) -> tuple[list[ReleaseRecord], bool]:
         """Return the releases with a commit or their first request in a month, and whether these are all."""
         found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
-        logged = sorted((*found[0], *found[1]), key=lambda each: -each.position)
-        names = dict.fromkeys(map(self._name_of, dict.fromkeys(each.entry.ceremony or "" for each in logged)))
+        logged = sorted((*found[0], *found[1]), key=lambda stored: -stored.position)
+        names = dict.fromkeys(
+            map(self._name_of, dict.fromkeys(stored.entry.ceremony or "" for stored in logged))
+        )
         return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
 
     def search(self, text: str) -> Iterator[ReleaseRecord]:
@@ -106,17 +111,17 @@ class LogSnapshot:
         if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
             yield from self.records([(words[0], words[1])])
             return
-        product = next((each for each in words if each in self._products()), None)
+        product = next((word for word in words if word in self._products()), None)
         newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
         for record in self.records((product, version) for _, product, version in newest):
-            people = (each.who or "" for each in record.timeline)
-            files = (f"{file.name} {file.digest}" for each in record.requests for file in each.files)
+            people = (event.who or "" for event in record.timeline)
+            files = (f"{file.name} {file.digest}" for request in record.requests for file in request.files)
             said = " ".join((record.product, record.version, *people, *files)).lower()
-            if all(each.lower() in said for each in words):
+            if all(word.lower() in said for word in words):
                 yield record
 
     def _products(self) -> list[str]:
-        return sorted({each for rule in self.state.policy.rules for each in rule.products})
+        return sorted({product for rule in self.state.policy.rules for product in rule.products})
 
     def _name_of(self, request: str) -> _Name:
         first = self.history.find(index_keys.statement(request), newest=1)[0]
@@ -132,4 +137,4 @@ class LogSnapshot:
 
         end = bisect_left(range(self.state.size), True, key=is_later)
         found = self.history.find(label, newest=MAX_RELEASES + 1, before=end)
-        return [each for each in found if month.has(each.entry.at)]
+        return [stored for stored in found if month.has(stored.entry.at)]

@@ -67,7 +67,7 @@ class SecurityMiddleware:
         elif ".." in scope["path"].split("/"):  # a proxy may have judged another path: the one without dots
             answer = PlainTextResponse("there is no such page\n", 404)
         elif scope["method"] not in METHODS and not any(
-            each.fullmatch(scope["path"]) for each in self._writable
+            pattern.fullmatch(scope["path"]) for pattern in self._writable
         ):
             allowed = {"Allow": ", ".join(METHODS)}
             answer = PlainTextResponse("these pages only show\n", 405, headers=allowed)

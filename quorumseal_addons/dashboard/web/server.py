@@ -35,11 +35,11 @@ class BrowserConnection(H11Protocol):
         super().connection_made(transport)
         if len(self.connections) >= MAX_CONNECTIONS:
             waiting = [
-                (each.timeout_keep_alive_task.when(), each)
-                for each in self.connections
-                if isinstance(each, H11Protocol)
-                and each.timeout_keep_alive_task
-                and not each.transport.is_closing()
+                (connection.timeout_keep_alive_task.when(), connection)
+                for connection in self.connections
+                if isinstance(connection, H11Protocol)
+                and connection.timeout_keep_alive_task
+                and not connection.transport.is_closing()
             ]
             if waiting:
                 oldest = min(waiting, key=itemgetter(0))[1]

@@ -61,7 +61,9 @@ def find_changes(
     """
     both = _compare(old or Inventory(format=new.format), new)
     both = replace(both, source=source, packages_with_scripts=packages_with_scripts, has_baseline=bool(old))
-    return tuple(sorted((found for rule in _RULES for found in rule(both)), key=lambda each: each.mark.rank))
+    return tuple(
+        sorted((found for rule in _RULES for found in rule(both)), key=lambda finding: finding.mark.rank)
+    )
 
 
 def _compare(old: Inventory, new: Inventory) -> _Comparison:
@@ -155,29 +157,29 @@ def _names_where(both: _Comparison, has: Callable[[str, ContainedFile], bool]) -
 def find_autostarts(inventory: Inventory) -> dict[str, ExecutionHook]:
     """Return all that an artifact makes run by itself, by where that is written."""
     kinds = (npm, python, java, debian, containers)
-    return {each.place: each for kind in kinds for each in kind.find_autostarts(inventory)}
+    return {autostart.place: autostart for kind in kinds for autostart in kind.find_autostarts(inventory)}
 
 
 def _find_new_autostarts(both: _Comparison) -> Iterator[Finding]:
     old, new = find_autostarts(both.old), find_autostarts(both.new)
     found = defaultdict[Finding, list[str]](list)
-    for place, each in new.items():
+    for place, hook in new.items():
         before = old.get(place)
         if before is None:
-            found[_describe_autostart(each)].append(each.shown)
+            found[_describe_autostart(hook)].append(hook.shown)
             continue
-        if before.command != each.command:
-            found[warning("other-command", f"It now runs something else {each.when}")].append(each.shown)
-        if lines := find_new_lines(before.script, each.script):
-            changed = warning("changed-script", f"What runs {each.when} has changed")
+        if before.command != hook.command:
+            found[warning("other-command", f"It now runs something else {hook.when}")].append(hook.shown)
+        if lines := find_new_lines(before.script, hook.script):
+            changed = warning("changed-script", f"What runs {hook.when} has changed")
             found[changed] += [f"{place}: {line}" for line in lines]
         elif place in both.changed:
-            found[fact("touched-script", f"What runs {each.when} has changed a little")].append(place)
-        named = [name for name in _find_files_run(each, both.new) if is_code(name) or not each.is_on_request]
+            found[fact("touched-script", f"What runs {hook.when} has changed a little")].append(place)
+        named = [name for name in _find_files_run(hook, both.new) if is_code(name) or not hook.is_on_request]
         files = [name for name in named if _is_other_text(both, name)]
         if files:
-            found[warning("changed-run-file", f"A file that runs {each.when} is new or has changed")] += files
-    for finding in sorted(found, key=lambda each: AT_INSTALLATION not in each.says):
+            found[warning("changed-run-file", f"A file that runs {hook.when} is new or has changed")] += files
+    for finding in sorted(found, key=lambda finding: AT_INSTALLATION not in finding.says):
         yield replace(finding, quotes=tuple(found[finding]))
 
 

@@ -127,11 +127,11 @@ def _fetch_head(repository: Repository, blob: Descriptor) -> bytes:
     return bytes(head)
 
 
-def compare_images(sample: InspectionInput, memory: InventoryCache, until: float) -> Iterator[Finding]:
+def compare_images(inputs: InspectionInput, memory: InventoryCache, until: float) -> Iterator[Finding]:
     """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
-    images, last = _list_images(sample.artifacts), sample.baseline
+    images, last = _list_images(inputs.artifacts), inputs.baseline
     earlier, reader = _list_images(last.artifacts if last else ()), ImageReader(memory, until)
-    allowlist = Allowlist(prefixes=sample.fetch)
+    allowlist = Allowlist(prefixes=inputs.fetch)
     for image in images:
         before, old = _find_image_before(image, earlier), None
         try:
@@ -160,14 +160,21 @@ def _explain(error: QuorumsealError) -> list[str]:
 
 def _list_images(artifacts: Sequence[LocalFile]) -> tuple[RequestedImage, ...]:
     return images_in(
-        Subject(name=each.name, digest=Sha256(sha256=bytes.fromhex(each.sha256)), uri=each.uri)
-        for each in artifacts
+        Subject(name=file.name, digest=Sha256(sha256=bytes.fromhex(file.sha256)), uri=file.uri)
+        for file in artifacts
     )
 
 
 def _find_image_before(image: RequestedImage, earlier: Sequence[RequestedImage]) -> RequestedImage | None:
     """Return the earlier image of the same name, or the only one."""
-    return next((each for each in earlier if each.name == image.name or len(earlier) == 1), None)
+    return next(
+        (
+            requested_image
+            for requested_image in earlier
+            if requested_image.name == image.name or len(earlier) == 1
+        ),
+        None,
+    )
 
 
 def find_image_changes(old: RegistryImage | None, new: RegistryImage, reader: ImageReader) -> list[Finding]:
@@ -185,7 +192,7 @@ def find_image_changes(old: RegistryImage | None, new: RegistryImage, reader: Im
 def _find_platform_changes(
     old: RegistryImage | None, new: RegistryImage, reader: ImageReader
 ) -> Iterator[tuple[str, Finding]]:
-    earlier = {each.name: each for each in old.image.platforms} if old else {}
+    earlier = {platform.name: platform for platform in old.image.platforms} if old else {}
     error: QuorumsealError | None = None
     try:
         _check_attestations(new)

@@ -13,32 +13,33 @@ from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventor
 from quorumseal_addons.inspect.findings import NOT_JUDGED, fact, place_finding, warning
 
 
-def compare_release(sample: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
+def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
     """``scripted`` are packages that run a command where they are installed, as the evidence says."""
-    memory, last = InventoryCache(sample.memory), sample.baseline
-    pairs = match_artifacts(sample)
+    memory, last = InventoryCache(inputs.memory), inputs.baseline
+    pairs = match_artifacts(inputs)
     yield NOT_JUDGED
     if last is None:
         yield fact("baseline", "No earlier release stands, so everything counts as new")
     else:
         yield fact("baseline", f"Compared with {last.version}")
-    for artifact in _files_in(sample.artifacts):
-        found = _compare_file(sample, artifact, pairs.get(artifact.name), memory, scripted, until)
+    for artifact in _files_in(inputs.artifacts):
+        found = _compare_file(inputs, artifact, pairs.get(artifact.name), memory, scripted, until)
         yield from (
-            place_finding(each, artifact.name) if len(sample.artifacts) > 1 else each for each in found
+            place_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
+            for finding in found
         )
-    if any(each.uri for each in sample.artifacts):
+    if any(file.uri for file in inputs.artifacts):
         from quorumseal_addons.inspect.contents.registry_images import compare_images
 
-        yield from compare_images(sample, memory, until)
+        yield from compare_images(inputs, memory, until)
 
 
 def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
-    return [each for each in artifacts if each.uri is None]
+    return [file for file in artifacts if file.uri is None]
 
 
 def _compare_file(
-    sample: InspectionInput,
+    inputs: InspectionInput,
     artifact: LocalFile,
     earlier: LocalFile | None,
     memory: InventoryCache,
@@ -49,10 +50,10 @@ def _compare_file(
     if new is None:
         return  # the review warns of a file that is not here
     old = _find_inventory(earlier, memory, until) if earlier else None
-    if sample.baseline and earlier is None:
-        yield warning("new-artifact", f"{sample.baseline.version} had no such file")
-    elif sample.baseline and old is None:
-        says = f"This machine has no copy of {sample.baseline.version}, so everything counts as new"
+    if inputs.baseline and earlier is None:
+        yield warning("new-artifact", f"{inputs.baseline.version} had no such file")
+    elif inputs.baseline and old is None:
+        says = f"This machine has no copy of {inputs.baseline.version}, so everything counts as new"
         # Of one plain file, the copy would show no more than its size.
         yield (fact if new.format is ArchiveFormat.FILE else warning)("baseline-missing", says)
     yield from compare_inventories(old, new, until=until, packages_with_scripts=scripted)
@@ -66,15 +67,15 @@ def _find_inventory(artifact: LocalFile, memory: InventoryCache, until: float) -
     return found
 
 
-def match_artifacts(sample: InspectionInput) -> dict[str, LocalFile]:
+def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
     """Return the earlier artifact for each new one: the same name but for the version, or the only other."""
-    if sample.baseline is None:
+    if inputs.baseline is None:
         return {}
-    named = _by_plain_name(sample.baseline.artifacts, sample.baseline.version)
-    new = _by_plain_name(sample.artifacts, sample.version)
-    found = {each.name: named[name] for name, each in new.items() if name in named}
-    left = [each for each in _files_in(sample.artifacts) if each.name not in found]
-    rest = [each for name, each in named.items() if name not in new]
+    named = _by_plain_name(inputs.baseline.artifacts, inputs.baseline.version)
+    new = _by_plain_name(inputs.artifacts, inputs.version)
+    found = {file.name: named[name] for name, file in new.items() if name in named}
+    left = [file for file in _files_in(inputs.artifacts) if file.name not in found]
+    rest = [file for name, file in named.items() if name not in new]
     if (
         len(left) == len(rest) == 1
         and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix
@@ -85,4 +86,4 @@ def match_artifacts(sample: InspectionInput) -> dict[str, LocalFile]:
 
 def _by_plain_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:
     pattern = re.compile(rf"(?<![0-9A-Za-z.])v?{re.escape(version.removeprefix('v'))}(?![0-9A-Za-z])")
-    return {pattern.sub("*", each.name): each for each in _files_in(artifacts)}
+    return {pattern.sub("*", file.name): file for file in _files_in(artifacts)}

@@ -48,17 +48,17 @@ def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool
 
 def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until: float) -> dict[str, bytes]:
     """Return the contents of some files of an artifact's inventory, by digests that are computed here."""
-    sought = FileSelection(files)
+    selection = FileSelection(files)
 
     def read(descriptor: int, seconds: float) -> bytes:
-        read_artifact(descriptor, name, seconds, with_git_digests=False, sought=sought)
-        return b"".join(len(each).to_bytes(_LENGTH_BYTES) + each for each in sought.found.values())
+        read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
+        return b"".join(len(each).to_bytes(_LENGTH_BYTES) + each for each in selection.found.values())
 
-    answer = BytesIO(_read_confined(path, read, until) if sought.sizes else b"")
+    answer = BytesIO(_read_confined(path, read, until) if selection.sizes else b"")
     while length := answer.read(_LENGTH_BYTES):
         content = answer.read(int.from_bytes(length))
-        sought.offer(hashlib.sha256(content).hexdigest(), content)
-    return sought.found
+        selection.offer(hashlib.sha256(content).hexdigest(), content)
+    return selection.found
 
 
 def _read_confined(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:

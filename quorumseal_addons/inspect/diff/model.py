@@ -63,7 +63,9 @@ class ChangedFile(Frozen):
     @property
     def mark(self) -> Severity:
         calmest = Severity.UNKNOWN if self.unread else Severity.FACT
-        return min([calmest, *(each.mark for each in self.warnings)], key=lambda each: each.rank)
+        return min(
+            [calmest, *(finding.mark for finding in self.warnings)], key=lambda severity: severity.rank
+        )
 
     @property
     def lines(self) -> Iterator[DiffLine]:
@@ -83,8 +85,8 @@ class ChangedFile(Frozen):
     @property
     def remarks(self) -> Iterator[tuple[Severity, str]]:
         """What stands between its name and its lines."""
-        in_lines = {each for line in self.lines for each in line.warnings}
-        yield from ((each.mark, each.says) for each in self.warnings if each not in in_lines)
+        in_lines = {finding for line in self.lines for finding in line.warnings}
+        yield from ((finding.mark, finding.says) for finding in self.warnings if finding not in in_lines)
         if self.old_mode is not None:
             yield (
                 Severity.FACT,
@@ -109,7 +111,9 @@ class ReleaseDiff(Frozen):
 
     @property
     def warnings(self) -> list[Finding]:
-        return sorted((each for each in self.findings if each.is_warning), key=lambda each: each.mark.rank)
+        return sorted(
+            (each for each in self.findings if each.is_warning), key=lambda finding: finding.mark.rank
+        )
 
     @property
     def mark(self) -> Severity:
@@ -118,8 +122,8 @@ class ReleaseDiff(Frozen):
 
     @property
     def summary(self) -> str:
-        added, gone = (sum(each.count(sign) for each in self.files) for sign in "+-")
-        unread = sum(each.unread is not None for each in self.files)
+        added, gone = (sum(file.count(sign) for file in self.files) for sign in "+-")
+        unread = sum(file.unread is not None for file in self.files)
         counts = f"{count_text(len(self.files), 'file')}, +{added:,} -{gone:,} lines"
         return f"{counts}; {unread:,} not looked into" if unread else counts
 

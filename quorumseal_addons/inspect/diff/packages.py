@@ -90,18 +90,18 @@ class DiffBuilder:
         """Add two packages; ``place`` tells them from others."""
         before = old.inventory if old else None
         findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
-        self.findings += [place_finding(each, place) if place else each for each in findings]
+        self.findings += [place_finding(finding, place) if place else finding for finding in findings]
         earlier = before.files if before else {}
         files = [*self._list_files(earlier, new.inventory.files), *_list_directories(before, new.inventory)]
-        places = WarningLocations(findings, [each.name for each in files])
+        places = WarningLocations(findings, [file.name for file in files])
         self._add_settings(before, new.inventory, places, place)
-        files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
+        files = [replace(file, warnings=tuple(dict.fromkeys(places.naming(file.name)))) for file in files]
         files.sort(key=_order)
         room = max(MAX_FILES - len(self._files), 0)
         self._left_out += len(files[room:])
         files = files[:room]
 
-        names = [each.name for each in files if each.has_new_contents]
+        names = [file.name for file in files if file.has_new_contents]
         wanted = new.select(names)
         old_texts = old.read(old.select(names), self._until) if old else {}
         new_texts = new.read(wanted, self._until)
@@ -136,7 +136,7 @@ class DiffBuilder:
                 warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
             )
         for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD, _FULL, _UNREADABLE):
-            names = tuple(each.name for each in self._files if finding in each.warnings)
+            names = tuple(file.name for file in self._files if finding in file.warnings)
             findings += [replace(finding, quotes=names)] if names else []
         return ReleaseDiff(
             title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order))
@@ -191,7 +191,9 @@ class DiffBuilder:
             unread="lines that are minified, or too long to read" if is_minified else None,
             is_whole=old is None and file.change is ChangeKind.CHANGED,
             warnings=tuple(
-                dict.fromkeys([*file.warnings, *(each for line in file.lines for each in line.warnings)])
+                dict.fromkeys(
+                    [*file.warnings, *(finding for line in file.lines for finding in line.warnings)]
+                )
             ),
         )
 
@@ -201,7 +203,7 @@ def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float
     *before, new = packages = [Package.open(path, Path(path).name, source, until) for path in paths]
     reader = DiffBuilder(source, until=until)
     reader.add(before[0] if before else None, new)
-    return reader.finish(" to ".join(each.name for each in packages))
+    return reader.finish(" to ".join(package.name for package in packages))
 
 
 def _write_settings(inventory: Inventory) -> bytes:

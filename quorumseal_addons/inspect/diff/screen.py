@@ -18,43 +18,43 @@ _TINTS: Final = {"+": "94", "-": "2"}
 """Green is for what was proved."""
 
 
-def draw_change(change: ReleaseDiff, look: OutputStyle) -> str:
+def draw_change(change: ReleaseDiff, style: OutputStyle) -> str:
     text = StringIO()
-    screen = Screen(text, look)
+    screen = Screen(text, style)
     screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
     screen.add(CAVEAT)
     draw_unsigned_findings(screen, change.warnings)
     for file in change.files:
         screen.line()
-        _draw_name(screen, file, look)
-        for mark, says in file.remarks:
-            screen.say(mark, visible(says), indent=GAP)
+        _draw_name(screen, file, style)
+        for severity, says in file.remarks:
+            screen.say(severity, visible(says), indent=GAP)
         for hunk in file.hunks:
             if hunk[0].number > 1:
-                text.write(look.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
+                text.write(style.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
             for line in hunk:
-                text.write(_draw_line(line, look))
-                for each in line.warnings:
-                    screen.say(each.mark, visible(each.says), indent=GAP)
+                text.write(_draw_line(line, style))
+                for finding in line.warnings:
+                    screen.say(finding.mark, visible(finding.says), indent=GAP)
     return text.getvalue() + "\n"
 
 
-def _draw_name(screen: Screen, file: ChangedFile, look: OutputStyle) -> None:
+def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
     name = ": ".join(map(as_name, file.name.split(": ", 1)))
-    room = look.width - len(GAP) - columns(name) - len(file.summary)
+    room = style.width - len(GAP) - columns(name) - len(file.summary)
     screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
 
 
-def _draw_line(line: DiffLine, look: OutputStyle) -> str:
+def _draw_line(line: DiffLine, style: OutputStyle) -> str:
     """A long line goes on below, with all its spaces: nothing can be pushed out of sight."""
-    parts = break_word(line_text(line), look.width - len(line.sign + _FENCE))
+    parts = break_word(line_text(line), style.width - len(line.sign + _FENCE))
     rows = (line.sign + (_GOES_ON if number else _FENCE) + part for number, part in enumerate(parts))
-    return "".join(look.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
+    return "".join(style.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
 
 
-def draw_in_form(change: ReleaseDiff, form: DiffFormat, look: OutputStyle) -> str:
+def draw_in_form(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> str:
     if form is DiffFormat.PAGE:
         from quorumseal_addons.inspect.diff.html import draw_page
 
         return draw_page(change)
-    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_change(change, look)
+    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_change(change, style)

@@ -26,7 +26,7 @@ class WarningLocations:
         self._by_name = {name: list[Finding]() for name in names}
         self._by_word = defaultdict[str, list[tuple[set[str], Finding]]](list)
         self._by_ability = dict[str, Finding]()
-        for finding in (each for each in findings if each.is_warning):
+        for finding in (finding for finding in findings if finding.is_warning):
             bare = replace(finding, quotes=())
             for number, quote in enumerate(finding.quotes):
                 parts = {
@@ -51,11 +51,14 @@ class WarningLocations:
             return line
         words = set(_WORD.findall(line.text.lower())) if self._by_word else set()
         found = [
-            each for word in sorted(words) for sought, each in self._by_word.get(word, ()) if sought <= words
+            finding
+            for word in sorted(words)
+            for sought, finding in self._by_word.get(word, ())
+            if sought <= words
         ]
         if self._by_ability:
             abilities = find_abilities(line.text.encode(errors="replace"), ())
-            found += [each for ability, each in self._by_ability.items() if ability in abilities]
+            found += [finding for ability, finding in self._by_ability.items() if ability in abilities]
         text = line.text.removeprefix("\ufeff") if line.number == 1 else line.text
         if is_misleading(text.removesuffix("\n").removesuffix("\r").replace("\t", "").replace("\f", "")):
             found.append(HIDDEN_CHARACTERS)

@@ -19,9 +19,9 @@ from quorumseal_addons.inspect.diff.screen import draw_in_form
 from quorumseal_addons.inspect.findings import warning
 
 
-def read_release(sample: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
-    reader, memory = DiffBuilder(source, until=until), InventoryCache(sample.memory)
-    pairs = match_artifacts(sample)
+def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
+    reader, memory = DiffBuilder(source, until=until), InventoryCache(inputs.memory)
+    pairs = match_artifacts(inputs)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name
@@ -30,27 +30,27 @@ def read_release(sample: InspectionInput, source: SourceFiles | None, *, until: 
         remembered = memory.find(file.key)
         return Package(name=name, inventory=remembered, path=None) if remembered else None
 
-    for artifact in sample.artifacts:
+    for artifact in inputs.artifacts:
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
             says = "The release before is not on this machine: put it beside the new one to see what changed"
             reader.findings.append(warning("baseline-missing", says, [earlier.name]))
         if artifact.path and (new := open_package(artifact)):
-            place = artifact.name if len(sample.artifacts) > 1 else None
+            place = artifact.name if len(inputs.artifacts) > 1 else None
             reader.add(open_package(earlier) if earlier else None, new, place=place)
         else:
             why = "an image in a registry" if artifact.uri else "not on this machine with the requested bytes"
             reader.findings.append(warning("not-shown", f"Not looked into: {why}", [artifact.name]))
-    since = f"{sample.baseline.version} to " if sample.baseline else ""
-    return reader.finish(f"{sample.product} {since}{sample.version}")
+    since = f"{inputs.baseline.version} to " if inputs.baseline else ""
+    return reader.finish(f"{inputs.product} {since}{inputs.version}")
 
 
 def main() -> None:
-    wish = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
-    source = read_source_files(wish.source) if wish.source else None
-    change = read_release(wish.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
+    params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
+    source = read_source_files(params.source) if params.source else None
+    change = read_release(params.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
     sys.stdout.buffer.write(
-        draw_in_form(change, wish.form, OutputStyle(width=wish.width, color=wish.color)).encode()
+        draw_in_form(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
     )
 
 

@@ -25,7 +25,7 @@ def list_attestations(document: JsonNode) -> Iterable[JsonNode]:
     """Return the bundles in an answer of GitHub's or npm's registry, or the document itself."""
     if "attestations" not in document:
         return [document]
-    return [each.part("bundle") for each in document.parts("attestations")]
+    return [node.part("bundle") for node in document.parts("attestations")]
 
 
 def read_attestation(document: JsonNode) -> EvidenceReport:
@@ -69,7 +69,7 @@ def _read_subject(digests: JsonNode) -> frozenset[str]:
 def _read_provenance(predicate: JsonNode) -> EvidenceReport:
     build = predicate.part("buildDefinition")
     workflow = build.part("externalParameters").part("workflow")
-    commits = [each.part("digest").text("gitCommit") for each in build.parts("resolvedDependencies")]
+    commits = [node.part("digest").text("gitCommit") for node in build.parts("resolvedDependencies")]
     return _report_provenance(
         workflow.text("repository"), workflow.text("ref"), next(filter(None, commits), "")
     )

@@ -93,7 +93,10 @@ def _judge_scans(
         result = _judge_report(report, artifacts)
         if result.outcome is CheckOutcome.PASS:
             # For an image of several platforms, a list names one of them; grype names it and the image.
-            has_packages = any(not each.about or each.about & (here | report.about) for each in lists)
+            has_packages = any(
+                not evidence_report.about or evidence_report.about & (here | report.about)
+                for evidence_report in lists
+            )
             outcome, doubt = _doubt_scan(report, at, has_packages=has_packages or report.count > 0)
             result = replace(result, outcome=outcome, text=result.text + doubt)
         results.append(replace(result, details=tuple(_describe_severe(report, excuses, requester))))
@@ -155,10 +158,10 @@ def _leave_unknown(text: str) -> CheckResult:
 
 def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:
     order = list(CheckOutcome)
-    worst, *others = sorted(results, key=lambda each: order.index(each.outcome))
-    same = [each for each in others if each.outcome is worst.outcome]
-    text = "; ".join(each.text for each in (worst, *same[: _MAX_TEXTS - 1]))
+    worst, *others = sorted(results, key=lambda result: order.index(result.outcome))
+    same = [check_result for check_result in others if check_result.outcome is worst.outcome]
+    text = "; ".join(check_result.text for check_result in (worst, *same[: _MAX_TEXTS - 1]))
     if len(same) >= _MAX_TEXTS:
         text += f"; and {len(same) - _MAX_TEXTS + 1} more"
-    details = [detail for each in (worst, *same) for detail in each.details]
+    details = [detail for check_result in (worst, *same) for detail in check_result.details]
     return replace(worst, text=text, details=tuple(details[:_MAX_DETAILS]))

@@ -35,23 +35,27 @@ class EvidenceEvaluation(Frozen):
         return CHECKS - self.passed
 
 
-def judge_evidence(sample: InspectionInput, *, until: float) -> EvidenceEvaluation:
-    earlier = sample.baseline.evidence if sample.baseline else ()
-    if not (sample.evidence or earlier or sample.checks & CHECKS):
+def judge_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
+    earlier = inputs.baseline.evidence if inputs.baseline else ()
+    if not (inputs.evidence or earlier or inputs.checks & CHECKS):
         return EvidenceEvaluation()  # and no reader is loaded
-    files, artifacts = _load(sample.evidence), {each.name: _find_digests(each) for each in sample.artifacts}
+    files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
-        findings, said = _read_claims(sample, files, _load(earlier), artifacts, until)
+        findings, said = _read_claims(inputs, files, _load(earlier), artifacts, until)
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
-    passed = {each.code for each in findings if each.mark is Severity.CLAIM} & (CHECKS - {PROVENANCE})
+    passed = {finding.code for finding in findings if finding.mark is Severity.CLAIM} & (
+        CHECKS - {PROVENANCE}
+    )
     if signed := [data for name in said.get("signed", ()) if (data := files.get(name))]:
         from quorumseal_addons.inspect.evidence.provenance_coverage import judge_provenance
 
-        findings.append(judge_provenance(sample, signed, artifacts, until=until))
-        if findings[-1].mark is Severity.PROVED and all(each.code != _UNREADABLE.code for each in findings):
+        findings.append(judge_provenance(inputs, signed, artifacts, until=until))
+        if findings[-1].mark is Severity.PROVED and all(
+            finding.code != _UNREADABLE.code for finding in findings
+        ):
             passed.add(PROVENANCE)
-    elif PROVENANCE in sample.checks:
+    elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed provenance came with it"))
     return EvidenceEvaluation(
         findings=tuple(findings),
@@ -61,7 +65,7 @@ def judge_evidence(sample: InspectionInput, *, until: float) -> EvidenceEvaluati
 
 
 def _read_claims(
-    sample: InspectionInput,
+    inputs: InspectionInput,
     files: Mapping[str, bytes | None],
     earlier: Mapping[str, bytes | None],
     artifacts: Mapping[str, frozenset[str]],
@@ -74,11 +78,11 @@ def _read_claims(
     def read() -> bytes:
         now, before = ([read_evidence(*each) for each in some.items()] for some in (files, earlier))
         return write_answer(
-            find_claims(sample, now, before, artifacts),
+            find_claims(inputs, now, before, artifacts),
             signed={
-                each.name
-                for each in now
-                for report in list_reports([each])
+                file.name
+                for file in now
+                for report in list_reports([file])
                 if report.topic is EvidenceKind.PROVENANCE and report.is_signed
             },
             scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
@@ -92,7 +96,7 @@ def _read_claims(
 
 
 def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:
-    return {each.name: Path(each.path).read_bytes() if each.path else None for each in files}
+    return {file.name: Path(file.path).read_bytes() if file.path else None for file in files}
 
 
 def _find_digests(artifact: LocalFile) -> frozenset[str]:

@@ -40,9 +40,9 @@ def read_file(data: bytes) -> EvidenceReport:
     if not beginning.startswith(b"{"):
         return OTHER_FORM
     attestations = (
-        each for document in read_documents(data) for each in list_attestations(JsonNode(document))
+        node for document in read_documents(data) for node in list_attestations(JsonNode(document))
     )
-    reports = [_limit(read_attestation(each)) for each in islice(attestations, MAX_REPORTS)]
+    reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
     if next(attestations, None) is not None:
         raise UnreadableEvidenceError(f"it has more than {MAX_REPORTS} reports")
     reports.sort(key=lambda report: report.topic is not EvidenceKind.PROVENANCE)

@@ -12,7 +12,7 @@ _EXCUSES: Final = ("not_affected", "fixed")
 def read_openvex(document: JsonNode) -> EvidenceReport:
     author = document.text("author") or "an unnamed author"
     statements = list(document.parts("statements"))
-    excuses = tuple(_read_excuse(each, author) for each in statements if each.text("status") in _EXCUSES)
+    excuses = tuple(_read_excuse(node, author) for node in statements if node.text("status") in _EXCUSES)
     return EvidenceReport(
         topic=EvidenceKind.EXCUSES,
         text=f"{author} says that {len(excuses)} of {len(statements)} vulnerabilities do no harm here",

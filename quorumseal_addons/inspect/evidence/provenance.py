@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from quorumseal.addon_api.inspectors import JobSource
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
-from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.inspect.evidence.attestations import describe_ref, list_attestations, read_attestation
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from quorumseal_addons.inspect.evidence.report import EvidenceKind
@@ -97,10 +97,14 @@ def select_builds(
     An old release keeps its true provenance, with every hole found since.  A branch names no version.
     """
     tag = re.compile(rf"refs/tags/(?:.*[-_/@])?v?{re.escape(version.removeprefix('v'))}")
-    named = [each for each in builds if tag.fullmatch(each.ref) or not each.ref.startswith("refs/tags/")]
+    named = [
+        provenance
+        for provenance in builds
+        if tag.fullmatch(provenance.ref) or not provenance.ref.startswith("refs/tags/")
+    ]
     if not named:
         raise ProvenanceError(
-            f"it was built from {describe_ref(builds[0].ref)}, and this is version {as_word(version)}"
+            f"it was built from {describe_ref(builds[0].ref)}, and this is version {shell_quote(version)}"
         )
     if job is None:
         return tuple(named)
@@ -108,8 +112,8 @@ def select_builds(
     if same := tuple(build for build in named if (build.repository.lower(), build.commit) == origin):
         return same
     raise ProvenanceError(
-        f"it was built from {as_word(named[0].repository)} at {named[0].commit[:12]}, "
-        f"but the job's token names {as_word(job.repository)} at {job.commit[:12]}"
+        f"it was built from {shell_quote(named[0].repository)} at {named[0].commit[:12]}, "
+        f"but the job's token names {shell_quote(job.repository)} at {job.commit[:12]}"
     )
 
 
@@ -121,7 +125,7 @@ def _read_attestations(data: bytes) -> list[JsonNode]:
     if len(data) > MAX_PROVENANCE_BYTES:
         raise _unreadable(f"it has more than {MAX_PROVENANCE_BYTES} bytes")
     try:
-        found = [each for document in read_documents(data) for each in list_attestations(JsonNode(document))]
+        found = [node for document in read_documents(data) for node in list_attestations(JsonNode(document))]
     except UnreadableEvidenceError as reason:
         raise _unreadable(str(reason)) from None
     if len(found) > _MAX_ATTESTATIONS:
@@ -132,7 +136,7 @@ def _read_attestations(data: bytes) -> list[JsonNode]:
 def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -> VerifiedProvenance:
     issuer = ISSUERS.get(source.partition("/")[0])
     if issuer is None:
-        raise _unreadable(f"the builds of {as_word(source)} have no issuer that this program knows")
+        raise _unreadable(f"the builds of {shell_quote(source)} have no issuer that this program knows")
     bundle, about = _verify_signature(attestation, digests, issuer)
     if not about:
         raise ProvenanceError("it is about other bytes than those of this release")
@@ -141,7 +145,7 @@ def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -
     repository = build[_REPOSITORY].removeprefix("https://")
     if repository.lower() != wanted.lower():  # to forges, both are one name
         raise ProvenanceError(
-            f"it was built from {as_word(repository)}, and the policy names {as_word(wanted)}"
+            f"it was built from {shell_quote(repository)}, and the policy names {shell_quote(wanted)}"
         )
     if build[_TRIGGER].startswith("pull_request") or build[_REF].startswith("refs/pull/"):
         raise ProvenanceError("it was built for a pull request, which anybody can open")

@@ -19,10 +19,10 @@ from quorumseal_addons.inspect.findings import alarm, warning
 
 
 def judge_provenance(
-    sample: InspectionInput, signed: Sequence[bytes], artifacts: Artifacts, *, until: float
+    inputs: InspectionInput, signed: Sequence[bytes], artifacts: Artifacts, *, until: float
 ) -> Finding:
     """A proof quotes the commits that were built."""
-    if sample.source is None:
+    if inputs.source is None:
         says = "Provenance was not verified: the policy names no source for this product"
         return Finding(code="provenance-unverified", mark=Severity.UNKNOWN, says=says)
     digests = frozenset[str]().union(*artifacts.values())
@@ -33,7 +33,7 @@ def judge_provenance(
             break
         try:
             builds += select_builds(
-                verify_provenance(data, digests, sample.source), sample.version, sample.job
+                verify_provenance(data, digests, inputs.source), inputs.version, inputs.job
             )
         except ProvenanceError as error:
             errors.append(error)
@@ -43,6 +43,6 @@ def judge_provenance(
         text = "; ".join(dict.fromkeys(build.text for build in builds))  # artifacts may be of several commits
         built = tuple(dict.fromkeys(build.commit for build in builds))
         return Finding(code="provenance", mark=Severity.PROVED, says=f"It was {text}", quotes=built)
-    if failed := [str(each) for each in errors if not isinstance(each, UnverifiableError)]:
+    if failed := [str(error) for error in errors if not isinstance(error, UnverifiableError)]:
         return alarm("provenance-failed", "Its provenance does not hold", failed)
     return warning("provenance-unverified", "Nothing proves who built it", [*map(str, errors), *without])

@@ -79,8 +79,8 @@ class EvidenceFile(Frozen):
 
 
 def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
-    return [report for each in evidence if each.report for report in (each.report, *each.report.others)]
+    return [report for file in evidence if file.report for report in (file.report, *file.report.others)]
 
 
 def list_unread(evidence: Iterable[EvidenceFile]) -> list[str]:
-    return [f"{each.name}: {each.problem}" for each in evidence if each.report is None]
+    return [f"{file.name}: {file.problem}" for file in evidence if file.report is None]

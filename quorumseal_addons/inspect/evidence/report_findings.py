@@ -28,7 +28,7 @@ _WORDS: Final = {
 
 
 def find_claims(
-    sample: InspectionInput,
+    inputs: InspectionInput,
     evidence: Sequence[EvidenceFile],
     earlier: Sequence[EvidenceFile],
     artifacts: Artifacts,
@@ -36,35 +36,35 @@ def find_claims(
     """``earlier`` is the evidence of the release before."""
     if unread := list_unread(evidence):
         yield warning("evidence-unreadable", "Evidence could not be read, and may be bad news", unread)
-    yield from _judge_checks(sample, evidence, earlier, artifacts)
-    yield from _describe_others(sample, evidence)
-    if sample.baseline is not None:
-        yield from _compare_tests(sample, sample.baseline, evidence, earlier)
+    yield from _judge_checks(inputs, evidence, earlier, artifacts)
+    yield from _describe_others(inputs, evidence)
+    if inputs.baseline is not None:
+        yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
 
 
 def _judge_checks(
-    sample: InspectionInput,
+    inputs: InspectionInput,
     evidence: Sequence[EvidenceFile],
     earlier: Sequence[EvidenceFile],
     artifacts: Artifacts,
 ) -> Iterator[Finding]:
     present, before = ({report.topic for report in list_reports(each)} for each in (evidence, earlier))
     for check, (report, passed, failed) in _WORDS.items():
-        result = judge_check(check, evidence, artifacts, requester=sample.requester, at=sample.at)
+        result = judge_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
         quotes = (result.text, *result.details)
         if result.outcome is CheckOutcome.PASS:
-            yield claim(check.value, f"{passed}, {sample.requester} reports", quotes)
+            yield claim(check.value, f"{passed}, {inputs.requester} reports", quotes)
         elif result.outcome is CheckOutcome.FAIL:
-            yield warning(f"{check}-failed", f"{failed}, {sample.requester} reports", quotes)
+            yield warning(f"{check}-failed", f"{failed}, {inputs.requester} reports", quotes)
         elif check in present:
             yield warning(f"{check}-unknown", f"The {report} leaves the outcome open", quotes)
-        elif check in sample.checks or check in before:
+        elif check in inputs.checks or check in before:
             yield warning(f"{check}-missing", f"No {report} came with it")
     if EvidenceKind.PROVENANCE in before - present:
         yield warning("provenance-missing", "No provenance came with it")
 
 
-def _describe_others(sample: InspectionInput, evidence: Sequence[EvidenceFile]) -> Iterator[Finding]:
+def _describe_others(inputs: InspectionInput, evidence: Sequence[EvidenceFile]) -> Iterator[Finding]:
     """Yield what decides no check."""
     for file in evidence:
         for report in list_reports([file]):
@@ -74,26 +74,26 @@ def _describe_others(sample: InspectionInput, evidence: Sequence[EvidenceFile]) 
                 yield Finding(code="evidence", mark=Severity.UNKNOWN, says=says, quotes=(file.name,))
             elif report.topic is EvidenceKind.SUMMARY and not report.passed:
                 yield warning(
-                    "report-failed", f"Another check did not pass, {sample.requester} reports", quotes
+                    "report-failed", f"Another check did not pass, {inputs.requester} reports", quotes
                 )
             elif report.topic not in _WORDS and not (
                 report.topic is EvidenceKind.PROVENANCE and report.is_signed
             ):
-                yield claim("reports", f"{sample.requester} also reports", quotes)
+                yield claim("reports", f"{inputs.requester} also reports", quotes)
 
 
 def _compare_tests(
-    sample: InspectionInput, last: Baseline, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile]
+    inputs: InspectionInput, last: Baseline, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile]
 ) -> Iterator[Finding]:
-    known = {each.sha256 for each in last.evidence}
-    reused = {each.name for each in sample.evidence if each.sha256 in known}
+    known = {file.sha256 for file in last.evidence}
+    reused = {file.name for file in inputs.evidence if file.sha256 in known}
     old = [
-        each.name
-        for each in evidence
-        for report in list_reports([each])
+        file.name
+        for file in evidence
+        for report in list_reports([file])
         if report.topic is EvidenceKind.TESTS
         and (
-            each.name in reused or (report.made_at and report.made_at < last.asked_at - _MAX_ZONE_DIFFERENCE)
+            file.name in reused or (report.made_at and report.made_at < last.asked_at - _MAX_ZONE_DIFFERENCE)
         )
     ]
     if old:

@@ -24,21 +24,21 @@ _UNKNOWN_FILE: Final = (
 def read_cyclonedx(document: JsonNode) -> EvidenceReport:
     """Read a list of packages; with vulnerabilities it is a scan, which doesn't say how old its data is."""
     root = document.part("metadata").part("component")
-    hashes = [(each.text("alg"), each.text("content")) for each in root.parts("hashes")]
+    hashes = [(node.text("alg"), node.text("content")) for node in root.parts("hashes")]
     # In the version, syft writes the digest of a file or an image.
     about = _read_digests(hashes, find_digest(root.text("version")))
-    if found := [_read_vulnerability(each) for each in document.parts("vulnerabilities")]:
+    if found := [_read_vulnerability(node) for node in document.parts("vulnerabilities")]:
         return report_vulnerabilities(found, about=about)
-    packages = sum(each.text("type") != "file" for each in document.parts("components"))
+    packages = sum(node.text("type") != "file" for node in document.parts("components"))
     return _report_packages(packages, about)
 
 
 def _read_vulnerability(vulnerability: JsonNode) -> Rated:
     name = vulnerability.text("id")
     severities = [rating.text("severity").lower() for rating in vulnerability.parts("ratings")]
-    severity = next((each for each in SEVERITIES if each in severities), "")
+    severity = next((severity for severity in SEVERITIES if severity in severities), "")
     names = {name, *(reference.text("id") for reference in vulnerability.parts("references"))}
-    packages = ", ".join(each.text("ref") for each in vulnerability.parts("affects"))
+    packages = ", ".join(node.text("ref") for node in vulnerability.parts("affects"))
     return severity, Vulnerability(names=frozenset(names), text=f"{name} in {packages}, {severity}")
 
 
@@ -49,8 +49,8 @@ def read_spdx(document: JsonNode) -> EvidenceReport:
             described.add(relationship.text("relatedSpdxElement"))
     packages = list(document.parts("packages"))
     roots = [package for package in packages if package.text("SPDXID") in described]
-    checksums = [each for root in roots for each in root.parts("checksums")]
-    about = _read_digests([(each.text("algorithm"), each.text("checksumValue")) for each in checksums])
+    checksums = [node for root in roots for node in root.parts("checksums")]
+    about = _read_digests([(node.text("algorithm"), node.text("checksumValue")) for node in checksums])
     return _report_packages(len(packages) - len(roots), about)
 
 

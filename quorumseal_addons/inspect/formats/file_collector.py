@@ -44,7 +44,12 @@ class FileCollector:
     """The files that were read so far, by name."""
 
     def __init__(
-        self, format_: ArchiveFormat, budget: ResourceBudget, sought: FileSelection, *, with_git_digests: bool
+        self,
+        format_: ArchiveFormat,
+        budget: ResourceBudget,
+        selection: FileSelection,
+        *,
+        with_git_digests: bool,
     ) -> None:
         self.format = format_
         self.files = dict[str, ContainedFile]()
@@ -58,7 +63,7 @@ class FileCollector:
         self.duplicates = set[str]()
         self.unread = set[str]()
         self.incomplete = ""
-        self.budget, self.sought = budget, sought
+        self.budget, self.sought = budget, selection
         self.with_git_digests = with_git_digests
 
     @property

@@ -57,7 +57,7 @@ _ON_COMPUTERS: Final = _compile(
 )
 
 _PLACES: Final = _IN_CONTAINERS | _ON_COMPUTERS
-_ANY_PLACE: Final = re.compile("|".join(f"(?:{each.pattern})" for each in _PLACES.values()), re.VERBOSE)
+_ANY_PLACE: Final = re.compile("|".join(f"(?:{pattern.pattern})" for pattern in _PLACES.values()), re.VERBOSE)
 """Most files are in none: one search is faster than one for each."""
 
 

@@ -96,7 +96,7 @@ def find_needed_packages(inventory: Inventory) -> dict[str, str]:
     for block in _SETUP_REQUIRES.findall(inventory.texts.get("setup.py", "")):
         lines += re.findall(r"[\"']([^\"']+)", block)
     found = list(filter(None, (_REQUIREMENT.match(line.strip()) for line in lines)))
-    found.sort(key=lambda each: "@" in each[2])  # of two lines about one package, pip obeys an address
+    found.sort(key=lambda match: "@" in match[2])  # of two lines about one package, pip obeys an address
     return {_name_requirement(each[1], each[2]): each[2].strip(" ()") for each in found}
 
 
@@ -118,7 +118,7 @@ def _read_project(inventory: Inventory) -> dict[str, object]:
 def _list_texts(value: object) -> list[str]:
     """Return the texts directly in a value; hostile ones nest too deeply to be written."""
     parts = value if isinstance(value, list) else [value, *as_object(value).values()]
-    return [each for each in parts if isinstance(each, str)]
+    return [part for part in parts if isinstance(part, str)]
 
 
 def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
@@ -144,8 +144,8 @@ def _list_build_settings(inventory: Inventory) -> Iterator[str]:
     """Yield all that the build's backend is told, since many of its settings make it import a file."""
     project = _read_project(inventory)
     backends = _list_texts(as_object(project.get("build-system")).get("build-backend"))
-    yield from (f"build-backend = {each}" for each in backends)
-    yield from (f"dynamic = {each}" for each in _list_texts(as_object(project.get("project")).get("dynamic")))
+    yield from (f"build-backend = {backend}" for backend in backends)
+    yield from (f"dynamic = {text}" for text in _list_texts(as_object(project.get("project")).get("dynamic")))
     # The table of hatchling is "hatch", that of pdm.backend "pdm".
     own = (backends or ["setuptools"])[0][:3]
     waiting = [(name, each) for name, each in as_object(project.get("tool")).items() if name.startswith(own)]

@@ -46,9 +46,11 @@ def sign_copies(
         request = open_question(question, directory, key.public, at=clock())
         release = f"{request.product}@{request.version}"
         own = [release + SUFFIX, release + COPIES_SUFFIX]
-        check_names([*own, *(each.name for each in files_in(request.artifacts))])
-        images = [each.pinned for each in images_in(request.artifacts)]
-        require(all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", each, re.ASCII) for each in images), "sign.image")
+        check_names([*own, *(subject.name for subject in files_in(request.artifacts))])
+        images = [image.pinned for image in images_in(request.artifacts)]
+        require(
+            all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images), "sign.image"
+        )
         copies = _take_approved(incoming, request, Path(scratch))
         open_question(question, directory, key.public, at=clock())  # a slow caller could outwait a revocation
 
@@ -56,16 +58,18 @@ def sign_copies(
         for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
             run_script(script, str(argument), name, request, log)
         try:
-            results = [each for name, copy in copies.items() for each in _find_results(name, copy)]
-            check_names([*own, *(each.name for each, _ in results)])
+            results = [result for name, copy in copies.items() for result in _find_results(name, copy)]
+            check_names([*own, *(subject.name for subject, _ in results)])
         except QuorumsealError as error:
             log.write(f"{error} {error.facts}\n")
             raise script_failure("removed its file, or left a link or a file with an unfit name") from None
-        shipped = [each for each, _ in results]
-        log.writelines(f"made {digest_text(each)} {each.name}\n" for each in shipped)
+        shipped = [subject for subject, _ in results]
+        log.writelines(f"made {digest_text(subject)} {subject.name}\n" for subject in shipped)
         open_question(question, directory, key.public, at=clock())  # and so could slow signers
 
-        answer = {each.name: path for each, path in results} | {name: Path(scratch, name) for name in own}
+        answer = {subject.name: path for subject, path in results} | {
+            name: Path(scratch, name) for name in own
+        }
         answer[own[0]].write_bytes(question.bundle)
         answer[own[1]].write_bytes(write_statement(request, shipped, key))
         write_archive(answer, to)
@@ -74,7 +78,7 @@ def sign_copies(
 
 def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
     """Return a copy of each approved file, alone in a directory; refuse unless exactly these come."""
-    wanted = {each.name: each.digest.sha256 for each in files_in(request.artifacts)}
+    wanted = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
     release, copies = f"{request.product} {request.version}", dict[str, Path]()
     while found := incoming.find_next(MAX_FILE_BYTES):
         name, pieces = found

@@ -41,10 +41,10 @@ def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKe
 def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
     """Return today's release key of the product, and what it says was made of a release."""
     request = release.commit.ceremony.request
-    keys = [each.key for each in release.newest_policy.release_keys if request.product in each.products]
+    keys = [key.key for key in release.newest_policy.release_keys if request.product in key.products]
     envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
     check_spelling(envelope.to_json(), data)
-    key = next((each for each in map(load_key, keys) if each and envelope.is_signed_by(each)), None)
+    key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
     if key is None:
         reason = f"no release key of {request.product} vouches for the copies"
         next_step = (
@@ -56,7 +56,7 @@ def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tu
     said = read_payload_about(envelope.payload, {DerivationStatement: shipped})
     is_about_it = (said.request, said.approved) == (request.digest, files_in(request.artifacts))
     # Or the key alone could drop a file, and the unchanged rest would pass as the quorum's whole release.
-    is_whole = {each.name for each in said.approved} <= {each.name for each in files_in(shipped)}
+    is_whole = {subject.name for subject in said.approved} <= {subject.name for subject in files_in(shipped)}
     if not is_about_it or not is_whole or request.action is not Action.RELEASE:
         reason = "the copies are not of the whole release in the bundle, or that is a break-glass"
         raise UserFacingError("copies.other", reason, "Download all of the release again.")

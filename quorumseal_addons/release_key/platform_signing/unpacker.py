@@ -22,7 +22,7 @@ def main() -> None:
     if sys.platform == "linux":  # others refuse this limit
         resource.setrlimit(resource.RLIMIT_AS, (_MAX_MEMORY_BYTES, _MAX_MEMORY_BYTES))
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
-        for member in (each for each in archive if not each.isdir()):
+        for member in (info for info in archive if not info.isdir()):
             content = archive.extractfile(member) if member.isfile() and not member.issparse() else None
             head = {"name": member.name.removeprefix("./"), "size": member.size if content else -1}
             sys.stdout.buffer.write(json.dumps(head).encode() + b"\n")

@@ -22,23 +22,23 @@ from quorumseal_addons.release_key.platform_signing.statement import open_statem
 def judge_copies(
     paths: Sequence[str],
     named: Sequence[str],
-    known: TrustContext,
-    demands: VerifyOptions,
+    trust_context: TrustContext,
+    options: VerifyOptions,
     progress: Progress,
 ) -> VerificationResult:
     """Verify a release as ever, and then files by what its release key says was made of it."""
-    with explaining(organisation=known.trust.organisation):
-        statement = _find_statement(paths[0], demands.bundle)
-    bundle = demands.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
-    verified = judge((), "", known, replace(demands, bundle=bundle), needs_files=False)
+    with explaining(organisation=trust_context.trust.organisation):
+        statement = _find_statement(paths[0], options.bundle)
+    bundle = options.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
+    verified = judge((), "", trust_context, replace(options, bundle=bundle), needs_files=False)
     request = verified.request
-    with explaining(organisation=known.trust.organisation, document=statement, kind="a statement"):
+    with explaining(organisation=trust_context.trust.organisation, document=statement, kind="a statement"):
         key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
         files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
-        matched = match_files(replace(request, artifacts=shipped), files, renamed=demands.renamed)
-        if known.status is not None:
-            hashes = {each.digest.sha256 for each in (*request.artifacts, *matched)}
-            check_not_revoked(request, hashes, known.status, demands.at)
+        matched = match_files(replace(request, artifacts=shipped), files, renamed=options.renamed)
+        if trust_context.status is not None:
+            hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}
+            check_not_revoked(request, hashes, trust_context.status, options.at)
     release = replace(verified.release, artifacts=matched)
     return replace(verified, files=files, release=release, copied_by=key.fingerprint)
 

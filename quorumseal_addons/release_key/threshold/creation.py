@@ -51,18 +51,18 @@ def create_in_shares(arguments: Namespace) -> None:
     needed, one_administrator = arguments.threshold or 0, arguments.one_administrator or frozenset()
     with open_host(arguments) as host:
         with host.log() as (state, _):
-            plan, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
+            config, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
         check_wish(names, needed, one_administrator, state.policy)
-        if host.name not in plan.root:
+        if host.name not in config.root:
             reason = "Only a member of the root proposes a release key"
-            raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(plan.root, 'or')}.")
+            raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(config.root, 'or')}.")
         if former and (left := _products_of(former.key, state.policy) - products):
             reason = f"Only one key can be in shares, and the present one also signs {all_of(left)}"
             raise UserFacingError("usage.arguments", reason, "Name these with --product, too.")
         made = _order(host, KeyGenerationRequest(names=names, needed=needed))
         key = Key.of(made.public_key)
-        others = (replace(each, products=each.products - products) for each in plan.release_keys)
-        listed = (*(each for each in others if each.products), ReleaseKey(key=key, products=products))
+        others = (replace(key, products=key.products - products) for key in config.release_keys)
+        listed = (*(key for key in others if key.products), ReleaseKey(key=key, products=products))
         holders = KeyShareHolders(
             key=key.id,
             names=names,
@@ -70,8 +70,8 @@ def create_in_shares(arguments: Namespace) -> None:
             one_administrator=one_administrator,
             making=DkgAttestation(dealings=made.digest, confirmations=made.confirmations),
         )
-        wishes = PolicyEditOptions(holders=holders, is_unattended=arguments.yes)
-        propose(arguments, replace(plan, release_keys=listed), wishes)
+        edit_options = PolicyEditOptions(holders=holders, is_unattended=arguments.yes)
+        propose(arguments, replace(config, release_keys=listed), edit_options)
 
 
 def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:
@@ -80,7 +80,7 @@ def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[
         raise UserFacingError(
             "usage.arguments", reason, "Write it like --holders alice,bob,carol --threshold 2"
         )
-    if without := names - {each.name for each in agents_of(names, policy)}:
+    if without := names - {key.name for key in agents_of(names, policy)}:
         reason = f"The policy lists no agent of {all_of(without)} that could keep a share"
         raise UserFacingError("usage.arguments", reason, "Name other --holders.")
     if others := one_administrator - names:
@@ -90,7 +90,12 @@ def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[
 
 
 def _products_of(key: str, policy: Policy) -> frozenset[str]:
-    return frozenset(name for each in policy.release_keys if each.key.id == key for name in each.products)
+    return frozenset(
+        name
+        for release_key in policy.release_keys
+        if release_key.key.id == key
+        for name in release_key.products
+    )
 
 
 def _order(host: AgentHost, order: KeyGenerationRequest) -> ThresholdKey:

@@ -77,10 +77,10 @@ class DkgParams(JsonObject):
     """Who hands an existing key on; none for a new key, which all holders deal."""
 
     def __post_init__(self) -> None:
-        names = {each.name for each in self.holders}
+        names = {participant.name for participant in self.holders}
         if len(names) < len(self.holders) or self.needed > len(names):
             raise ThresholdKeyError(f"{len(names)} holders cannot make {self.needed} parts")
-        if len({each.name for each in self.old_holders}) < len(self.old_holders):
+        if len({participant.name for participant in self.old_holders}) < len(self.old_holders):
             raise ThresholdKeyError("an old holder deals twice")
 
     @property
@@ -89,8 +89,8 @@ class DkgParams(JsonObject):
 
     def number_of(self, name: str) -> int:
         """Return a holder's number, from 1 on."""
-        for number, each in enumerate(self.holders, start=1):
-            if each.name == name:
+        for number, participant in enumerate(self.holders, start=1):
+            if participant.name == name:
                 return number
         raise ThresholdKeyError(f"{name} is no holder of this key")
 
@@ -116,8 +116,13 @@ class ThresholdKey(JsonObject):
     """In the order of the holders: each saw these dealings, and found its share right."""
 
     def __post_init__(self) -> None:
-        due = [(each.name, self.plan.needed, len(self.plan.holders)) for each in self.plan.dealers]
-        if due != [(each.dealer, len(each.commitments), len(each.shares)) for each in self.dealings]:
+        due = [
+            (participant.name, self.plan.needed, len(self.plan.holders)) for participant in self.plan.dealers
+        ]
+        if due != [
+            (contribution.dealer, len(contribution.commitments), len(contribution.shares))
+            for contribution in self.dealings
+        ]:
             raise ThresholdKeyError("the dealings are not those of the plan")
 
     @property
@@ -127,7 +132,7 @@ class ThresholdKey(JsonObject):
     @property
     def digest(self) -> str:
         """Name the plan and its dealings, without the confirmations."""
-        dealt: list[JsonValue] = [each.to_json() for each in self.dealings]
+        dealt: list[JsonValue] = [contribution.to_json() for contribution in self.dealings]
         return digest_of(write_json({"plan": self.plan.to_json(), "dealings": dealt}))
 
     @property
@@ -137,12 +142,15 @@ class ThresholdKey(JsonObject):
     @property
     def _confirmed_text(self) -> bytes:
         """That of a new key stands for itself, so that the root can check it without these dealings."""
-        plan = self.plan
-        if plan.old_holders:
+        params = self.plan
+        if params.old_holders:
             return _HANDED_ON + self.digest.encode()
-        agents = [AgentKey(name=each.name, key=Key.of(each.agent_key)) for each in plan.holders]
+        agents = [
+            AgentKey(name=participant.name, key=Key.of(participant.agent_key))
+            for participant in params.holders
+        ]
         key = Key.of(self.public_key).id
-        return confirmation_text(plan.organisation, key, plan.needed, agents, self.digest)
+        return confirmation_text(params.organisation, key, params.needed, agents, self.digest)
 
     def public_share(self, name: str) -> bytes:
         return evaluate_public(self._commitments, self.plan.number_of(name))
@@ -176,46 +184,46 @@ def read_shared_key(data: bytes) -> ThresholdKey:
 
 
 def deal_new_secret(
-    plan: DkgParams, dealer: str, agent: Ed25519PrivateKey, randomness: Callable[[int], bytes]
+    params: DkgParams, dealer: str, agent: Ed25519PrivateKey, randomness: Callable[[int], bytes]
 ) -> DkgContribution:
-    return _deal(plan, dealer, agent, randomness, reduce_scalar(randomness(64)))
+    return _deal(params, dealer, agent, randomness, reduce_scalar(randomness(64)))
 
 
 def hand_on(
     old: ThresholdKey,
-    plan: DkgParams,
+    params: DkgParams,
     dealer: str,
     agent: Ed25519PrivateKey,
     randomness: Callable[[int], bytes],
 ) -> DkgContribution:
     """Deal an old holder's share to the holders of the next plan."""
-    secret = multiply_scalars(_weight_of(old, plan, dealer), open_share(old, dealer, agent))
-    return _deal(plan, dealer, agent, randomness, secret)
+    secret = multiply_scalars(_weight_of(old, params, dealer), open_share(old, dealer, agent))
+    return _deal(params, dealer, agent, randomness, secret)
 
 
-def _weight_of(old: ThresholdKey, plan: DkgParams, dealer: str) -> bytes:
+def _weight_of(old: ThresholdKey, params: DkgParams, dealer: str) -> bytes:
     """Return the factor of one old share; refuse old holders who do not have the key together."""
-    if len(plan.old_holders) < old.plan.needed or not {*plan.old_holders} <= {*old.plan.holders}:
+    if len(params.old_holders) < old.plan.needed or not {*params.old_holders} <= {*old.plan.holders}:
         raise ThresholdKeyError(f"it takes {old.plan.needed} holders to hand a key on")
-    numbers = [old.plan.number_of(each.name) for each in plan.old_holders]
+    numbers = [old.plan.number_of(participant.name) for participant in params.old_holders]
     return find_weight(old.plan.number_of(dealer), numbers)
 
 
 def _deal(
-    plan: DkgParams,
+    params: DkgParams,
     dealer: str,
     agent: Ed25519PrivateKey,
     randomness: Callable[[int], bytes],
     secret: bytes,
 ) -> DkgContribution:
-    coefficients = [secret, *(reduce_scalar(randomness(64)) for _ in range(plan.needed - 1))]
-    commitments, context = tuple(map(multiply_base, coefficients)), _context_of(plan, dealer)
+    coefficients = [secret, *(reduce_scalar(randomness(64)) for _ in range(params.needed - 1))]
+    commitments, context = tuple(map(multiply_base, coefficients)), _context_of(params, dealer)
     shares = tuple(
         bindings.crypto_box_seal(
             evaluate(coefficients, number) + context,
             bindings.crypto_sign_ed25519_pk_to_curve25519(holder.agent),
         )
-        for number, holder in enumerate(plan.holders, start=1)
+        for number, holder in enumerate(params.holders, start=1)
     )
     nonces = Nonces(secret, randomness)
     said = b"".join((context, *commitments, *shares))
@@ -230,57 +238,64 @@ def _deal(
     )
 
 
-def _context_of(plan: DkgParams, dealer: str) -> bytes:
-    return bytes.fromhex(digest_of(write_json({"plan": plan.to_json(), "dealer": dealer})).partition(":")[2])
-
-
-def check_dealing(plan: DkgParams, dealing: DkgContribution, old: ThresholdKey | None = None) -> None:
-    """Refuse a dealing that is wrong for all to see; of a key that is handed on, with its ``old`` shares."""
-    dealer = next((each for each in plan.dealers if each.name == dealing.dealer), None)
-    if dealer is None:
-        raise ThresholdKeyError(f"{dealing.dealer} is no dealer of this key")
-    if (len(dealing.commitments), len(dealing.shares)) != (plan.needed, len(plan.holders)):
-        raise ThresholdKeyError(f"{dealing.dealer} deals to others than the plan names")
-    for each in dealing.commitments:
-        check_point(each)
-    secret = PublicKey.from_raw(Scheme.ED25519, dealing.commitments[0])
-    secret.verify(
-        dealing.proof, b"".join((_context_of(plan, dealing.dealer), *dealing.commitments, *dealing.shares))
+def _context_of(params: DkgParams, dealer: str) -> bytes:
+    return bytes.fromhex(
+        digest_of(write_json({"plan": params.to_json(), "dealer": dealer})).partition(":")[2]
     )
-    dealer.agent_key.verify(dealing.signature, _DEALING + dealing.proof)
+
+
+def check_dealing(params: DkgParams, contribution: DkgContribution, old: ThresholdKey | None = None) -> None:
+    """Refuse a dealing that is wrong for all to see; of a key that is handed on, with its ``old`` shares."""
+    dealer = next(
+        (participant for participant in params.dealers if participant.name == contribution.dealer), None
+    )
+    if dealer is None:
+        raise ThresholdKeyError(f"{contribution.dealer} is no dealer of this key")
+    if (len(contribution.commitments), len(contribution.shares)) != (params.needed, len(params.holders)):
+        raise ThresholdKeyError(f"{contribution.dealer} deals to others than the plan names")
+    for commitment in contribution.commitments:
+        check_point(commitment)
+    secret = PublicKey.from_raw(Scheme.ED25519, contribution.commitments[0])
+    secret.verify(
+        contribution.proof,
+        b"".join((_context_of(params, contribution.dealer), *contribution.commitments, *contribution.shares)),
+    )
+    dealer.agent_key.verify(contribution.signature, _DEALING + contribution.proof)
     if old is not None:
-        due = multiply_point(_weight_of(old, plan, dealing.dealer), old.public_share(dealing.dealer))
-        if due != dealing.commitments[0]:
-            raise ThresholdKeyError(f"{dealing.dealer} deals another secret than their share")
+        due = multiply_point(
+            _weight_of(old, params, contribution.dealer), old.public_share(contribution.dealer)
+        )
+        if due != contribution.commitments[0]:
+            raise ThresholdKeyError(f"{contribution.dealer} deals another secret than their share")
 
 
 def find_wrong_dealers(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
     """Yield the dealers whose dealing is wrong, or whose share for this holder is."""
-    for each in made.dealings:
+    for contribution in made.dealings:
         try:
-            check_dealing(made.plan, each)
-            share = _open(made.plan, each, name, agent)
-            if multiply_base(share) != evaluate_public(each.commitments, made.plan.number_of(name)):
-                yield each.dealer
+            check_dealing(made.plan, contribution)
+            share = _open(made.plan, contribution, name, agent)
+            if multiply_base(share) != evaluate_public(contribution.commitments, made.plan.number_of(name)):
+                yield contribution.dealer
         except QuorumsealError:
-            yield each.dealer
+            yield contribution.dealer
 
 
 def open_share(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> bytes:
     """Return a holder's share.  It is stored nowhere: the agent key opens what was dealt."""
-    return add_scalars(_open(made.plan, each, name, agent) for each in made.dealings)
+    return add_scalars(_open(made.plan, contribution, name, agent) for contribution in made.dealings)
 
 
-def _open(plan: DkgParams, dealing: DkgContribution, name: str, agent: Ed25519PrivateKey) -> bytes:
+def _open(params: DkgParams, contribution: DkgContribution, name: str, agent: Ed25519PrivateKey) -> bytes:
     public, secret = bindings.crypto_sign_seed_keypair(agent.seed)
     try:
         opened = bindings.crypto_box_seal_open(
-            dealing.shares[plan.number_of(name) - 1],
+            contribution.shares[params.number_of(name) - 1],
             bindings.crypto_sign_ed25519_pk_to_curve25519(public),
             bindings.crypto_sign_ed25519_sk_to_curve25519(secret),
         )
     except CryptoError:
         opened = b""
-    if opened[_SCALAR_BYTES:] != _context_of(plan, dealing.dealer):
-        raise ThresholdKeyError(f"the share that {dealing.dealer} dealt to {name} cannot be opened")
+    if opened[_SCALAR_BYTES:] != _context_of(params, contribution.dealer):
+        raise ThresholdKeyError(f"the share that {contribution.dealer} dealt to {name} cannot be opened")
     return check_scalar(opened[:_SCALAR_BYTES])

@@ -26,36 +26,47 @@ HOLDERS_SECONDS: Final = 3.0
 """For holders whose agents are not there."""
 
 
-def make_key(room: HolderPollQueue, plan: DkgParams, old: ThresholdKey | None = None) -> ThresholdKey:
+def make_key(room: HolderPollQueue, params: DkgParams, old: ThresholdKey | None = None) -> ThresholdKey:
     """Have the dealers deal, check it, and have all holders confirm it; name those who do not take part."""
     dealings = {
-        each: _find_dealing(plan, each.name, answer, old)
-        for each, answer in _ask_all(room, plan.dealers, HolderRequest(deal=plan)).items()
+        participant: _find_dealing(params, participant.name, answer, old)
+        for participant, answer in _ask_all(room, params.dealers, HolderRequest(deal=params)).items()
     }
-    _require_none({each.name: HolderFailure.LIED for each, dealing in dealings.items() if dealing is None})
-    made = ThresholdKey(plan=plan, dealings=tuple(filter(None, map(dealings.get, plan.dealers))))
-    answers = _ask_all(room, plan.holders, HolderRequest(confirm=made))
-    made = replace(made, confirmations=tuple(answers[each].confirmation or b"" for each in plan.holders))
+    _require_none(
+        {
+            participant.name: HolderFailure.LIED
+            for participant, contribution in dealings.items()
+            if contribution is None
+        }
+    )
+    made = ThresholdKey(plan=params, dealings=tuple(filter(None, map(dealings.get, params.dealers))))
+    answers = _ask_all(room, params.holders, HolderRequest(confirm=made))
+    made = replace(
+        made, confirmations=tuple(answers[participant].confirmation or b"" for participant in params.holders)
+    )
     _require_none(dict.fromkeys(made.find_unconfirmed(), HolderFailure.LIED))
     return made
 
 
 def hand_key_on(
-    room: HolderPollQueue, old: ThresholdKey, remaining: Sequence[Participant], plan: DkgParams
+    room: HolderPollQueue, old: ThresholdKey, remaining: Sequence[Participant], params: DkgParams
 ) -> ThresholdKey:
     """Return the next shares, once enough of the remaining holders have agreed by hand."""
     present = room.list_present()
-    ready = [each for each in remaining if present.get(each) == old.digest]
-    answers = room.ask(room.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=plan))
-    agreeing = [each for each, answer in answers.items() if answer.agrees]
+    ready = [participant for participant in remaining if present.get(participant) == old.digest]
+    answers = room.ask(room.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=params))
+    agreeing = [participant for participant, answer in answers.items() if answer.agrees]
     if len(agreeing) < old.plan.needed:
-        others = (each for each in remaining if each not in agreeing)
+        others = (participant for participant in remaining if participant not in agreeing)
         raise missing(
-            {each: HolderFailure.UNDECIDED if each in answers else HolderFailure.AWAY for each in others}
+            {
+                participant: HolderFailure.UNDECIDED if participant in answers else HolderFailure.AWAY
+                for participant in others
+            }
         )
     # At random: the same ones again could be stopped for ever by one who agrees and deals nothing.
     dealers = SystemRandom().sample(agreeing, old.plan.needed)
-    return make_key(room, replace(plan, old_holders=tuple(dealers)), old)
+    return make_key(room, replace(params, old_holders=tuple(dealers)), old)
 
 
 def _ask_all(
@@ -67,13 +78,17 @@ def _ask_all(
         raise missing(dict.fromkeys({*holders} - room.list_present().keys(), HolderFailure.AWAY))
     answers = room.ask(taken, question)
     refused = {
-        each: answer for each, answer in answers.items() if not (answer.dealing or answer.confirmation)
+        participant: answer
+        for participant, answer in answers.items()
+        if not (answer.dealing or answer.confirmation)
     }
-    dealers = {each.dealer for each in question.confirm.dealings} if question.confirm else set()
+    dealers = (
+        {contribution.dealer for contribution in question.confirm.dealings} if question.confirm else set()
+    )
     accused = dealers.intersection(name for answer in refused.values() for name in answer.wrong_dealers)
     _require_none(
-        {each.name: HolderFailure.SILENT for each in holders if each not in answers}
-        | {each.name: HolderFailure.REFUSED for each in refused}
+        {participant.name: HolderFailure.SILENT for participant in holders if participant not in answers}
+        | {participant.name: HolderFailure.REFUSED for participant in refused}
         | dict.fromkeys(accused, HolderFailure.ACCUSED)
     )
     return answers
@@ -85,14 +100,14 @@ def _require_none(faults: Mapping[str, HolderFailure]) -> None:
 
 
 def _find_dealing(
-    plan: DkgParams, dealer: str, answer: HolderResponse, old: ThresholdKey | None
+    params: DkgParams, dealer: str, answer: HolderResponse, old: ThresholdKey | None
 ) -> DkgContribution | None:
     """Return what a holder dealt; None if it is wrong for all to see."""
-    dealing = answer.dealing
-    if dealing is None or dealing.dealer != dealer:
+    contribution = answer.dealing
+    if contribution is None or contribution.dealer != dealer:
         return None
     try:
-        check_dealing(plan, dealing, old)
+        check_dealing(params, contribution, old)
     except QuorumsealError:
         return None
-    return dealing
+    return contribution

@@ -63,7 +63,9 @@ class SigningRound(Frozen, kw_only=False):
     """To each signing holder's nonces, by the holder's number."""
 
     def binding_factor_input(self, number: int) -> bytes:
-        listed = b"".join(write_scalar(each) + self.commitments[each] for each in sorted(self.commitments))
+        listed = b"".join(
+            write_scalar(commitment) + self.commitments[commitment] for commitment in sorted(self.commitments)
+        )
         message, commitments = _hash(_CONTEXT, b"msg", self.message), _hash(_CONTEXT, b"com", listed)
         return self.key + message + commitments + write_scalar(number)
 

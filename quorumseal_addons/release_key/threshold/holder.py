@@ -82,17 +82,19 @@ class KeyShareHolder:
             if asked.sign and self._made and nonces:
                 return HolderResponse(part=self._sign(asked.sign, self._made, nonces, state, history))
             if asked.compare:
-                return self._compare(asked.compare.key, [each.policy for each in all_policies(history)])
+                return self._compare(asked.compare.key, [policy.policy for policy in all_policies(history)])
         if asked.agree:
             return HolderResponse(agrees=self._agrees(asked.agree, state.policy))
         if asked.confirm:
             return self._confirm(asked.confirm, state)
-        if plan := asked.deal:
-            _check_plan(plan, state)
-            if not plan.old_holders:
-                return HolderResponse(dealing=deal_new_secret(plan, self._me.name, self._key, os.urandom))
-            if self._made and self._agrees(plan, state.policy):
-                return HolderResponse(dealing=hand_on(self._made, plan, self._me.name, self._key, os.urandom))
+        if params := asked.deal:
+            _check_plan(params, state)
+            if not params.old_holders:
+                return HolderResponse(dealing=deal_new_secret(params, self._me.name, self._key, os.urandom))
+            if self._made and self._agrees(params, state.policy):
+                return HolderResponse(
+                    dealing=hand_on(self._made, params, self._me.name, self._key, os.urandom)
+                )
         raise ThresholdKeyError("this agent has no share, or you have not handed it on")
 
     def _hold(self, made: ThresholdKey | None) -> None:
@@ -100,8 +102,8 @@ class KeyShareHolder:
         self._made = made if made and self._me in made.plan.holders else None
         self._share = open_share(self._made, self._me.name, self._key) if self._made else b""
 
-    def _agrees(self, plan: DkgParams, policy: Policy) -> bool:
-        return bool(self._made and is_handed_on(plan, policy) and self._kept.has_agreed(policy, self._made))
+    def _agrees(self, params: DkgParams, policy: Policy) -> bool:
+        return bool(self._made and is_handed_on(params, policy) and self._kept.has_agreed(policy, self._made))
 
     def _confirm(self, made: ThresholdKey, state: LogState) -> HolderResponse:
         _check_plan(made.plan, state)
@@ -140,39 +142,47 @@ class KeyShareHolder:
         if not timedelta(0) <= at - since <= MAX_NONCE_AGE:
             raise ThresholdKeyError("the question comes too late: the clock has moved since")
         _check_signers(asked, made, state)
-        case = load_case(history, asked.request)
-        if not case.is_committed or standing_of(case, state, history, at=at).condition is not Validity.GOOD:
+        ceremony_state = load_case(history, asked.request)
+        if (
+            not ceremony_state.is_committed
+            or standing_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
+        ):
             raise ThresholdKeyError("the release does not stand in this machine's copy of the log")
-        check_may_sign(made.public_key, case.ceremony, state.policy)
+        check_may_sign(made.public_key, ceremony_state.ceremony, state.policy)
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ThresholdKeyError("the log stands still, and may hide a revocation")
-        messages = messages_of(state.root.organisation, case.request, made.public_key)
-        message = next((each for each in messages if digest_of(each) == asked.message), None)
+        messages = messages_of(state.root.organisation, ceremony_state.request, made.public_key)
+        message = next((message for message in messages if digest_of(message) == asked.message), None)
         if message is None:
             raise ThresholdKeyError("the release needs no such signature")
-        commitments = {each.number: each.commitment for each in asked.signers}
+        commitments = {commitment.number: commitment.commitment for commitment in asked.signers}
         signing = SigningRound(made.public_key.raw, message, commitments)
         return signing.make_part(made.plan.number_of(self._me.name), self._share, nonces)
 
 
-def _check_plan(plan: DkgParams, state: LogState) -> None:
+def _check_plan(params: DkgParams, state: LogState) -> None:
     """Refuse holders that are not agents of the policy in force; for a key in use, all but its own, too."""
-    names = {each.name for each in plan.holders}
-    if plan.organisation != state.root.organisation or plan.holders != list_holders(state.policy, names):
+    names = {participant.name for participant in params.holders}
+    if params.organisation != state.root.organisation or params.holders != list_holders(state.policy, names):
         raise ThresholdKeyError("these are not the agents that the policy names")
-    if any(each.key.id in state.blocked for each in agents_of(names, state.policy)):
+    if any(key.key.id in state.blocked for key in agents_of(names, state.policy)):
         raise ThresholdKeyError("a blocked agent would get a share")
-    if plan.old_holders and not is_handed_on(plan, state.policy):
+    if params.old_holders and not is_handed_on(params, state.policy):
         raise ThresholdKeyError("the policy names other holders of the release key")
 
 
 def _check_signers(asked: PartialSignRequest, made: ThresholdKey, state: LogState) -> None:
     """Refuse to sign with others than enough of the holders whom the policy names now, each with one part."""
-    holders, numbers = require_readable(state.settings).holders, [each.number for each in asked.signers]
+    holders, numbers = (
+        require_readable(state.settings).holders,
+        [commitment.number for commitment in asked.signers],
+    )
     if holders is None or not is_in_use(made, state.policy) or asked.shares != made.digest:
         raise ThresholdKeyError("this is no share of the policy's release key")
-    signers = [each for number, each in enumerate(made.plan.holders, start=1) if number in numbers]
+    signers = [
+        participant for number, participant in enumerate(made.plan.holders, start=1) if number in numbers
+    ]
     if len(signers) != len(numbers) or len(signers) < max(holders.needed, made.plan.needed):
         raise ThresholdKeyError("enough holders have to sign, each with one part")
     if not {*signers} <= {*list_holders(state.policy, holders.names)}:

@@ -106,8 +106,8 @@ class ThresholdKeyManager:
             with reporting(self._host, HOLDING, _HANDING_ON):
                 if not is_handed_on(old.plan, state.policy):
                     self._hand_on_at = time.monotonic() + ASK_AGAIN_SECONDS
-                    plan = _plan(state, holders.names, holders.needed)
-                    self._store(hand_key_on(self._room, old, list_remaining(old.plan, state.policy), plan))
+                    params = _plan(state, holders.names, holders.needed)
+                    self._store(hand_key_on(self._room, old, list_remaining(old.plan, state.policy), params))
 
     def sign(self, state: LogState, request: str, messages: Sequence[bytes]) -> dict[bytes, bytes]:
         """Return the signatures for one release, or raise an error that names the missing holders."""
@@ -118,10 +118,10 @@ class ThresholdKeyManager:
             raise missing(dict.fromkeys(due, HolderFailure.AWAY))  # any of their agents brings it back
         if is_second_chance := time.monotonic() >= self._second_chance_at:
             self._second_chance_at = time.monotonic() + SECOND_CHANCE_SECONDS
-        able = [each for each in made.plan.holders if each in due]
-        able.sort(key=lambda each: (each in self._at_fault) is not is_second_chance)
+        able = [holder for holder in made.plan.holders if holder in due]
+        able.sort(key=lambda participant: (participant in self._at_fault) is not is_second_chance)
         key = ThresholdSigner(made, able, max(made.plan.needed, holders.needed), self._room, request)
-        signatures = {each: key.sign(each) for each in messages}
+        signatures = {message: key.sign(message) for message in messages}
         for each in (key.honest | (self._at_fault - {*able})) - key.faults.keys():
             self._at_fault.discard(each)
             self._host.report(HOLDING, each.name, None)
@@ -134,17 +134,17 @@ class ThresholdKeyManager:
     def _take_order(self, call: AddOnCall) -> "Future[bytes]":
         order, made = read_object(call.message, KeyGenerationRequest), Future[bytes]()
         with self._host.log() as (state, _):
-            root = agents_of((each.name for each in state.root.signers), state.policy)
-        require(any(each.key == Key.of(call.key) for each in root), "caller.not_allowed")
+            root = agents_of((signer.name for signer in state.root.signers), state.policy)
+        require(any(key.key == Key.of(call.key) for key in root), "caller.not_allowed")
         self._orders[call.caller] = _plan(state, order.names, order.needed), made
         self._has_work.set()
         return made
 
-    def _fill(self, member: str, plan: DkgParams, answer: "Future[bytes]") -> None:
+    def _fill(self, member: str, params: DkgParams, answer: "Future[bytes]") -> None:
         if not answer.set_running_or_notify_cancel():
             return
         try:
-            made = make_key(self._room, plan)
+            made = make_key(self._room, params)
             self._store(made)
             self._forget_unused(member, Key.of(made.public_key).id)
             answer.set_result(write_message(made))
@@ -153,24 +153,24 @@ class ThresholdKeyManager:
 
     def _forget_unused(self, member: str, newest: str) -> None:
         with self._host.log() as (_, history):
-            used = {each.key.id for logged in all_policies(history) for each in logged.policy.release_keys}
-        before = (self._host.recall(HOLDING, f"made for {member}") or b"").decode().split()
+            used = {key.key.id for logged in all_policies(history) for key in logged.policy.release_keys}
+        before = (self._host.get_value(HOLDING, f"made for {member}") or b"").decode().split()
         unused = [each for each in (*before, newest) if each not in used]
         for each in unused[:-MAX_UNUSED_KEYS]:
-            self._host.remember(HOLDING, each, None)
-        self._host.remember(HOLDING, f"made for {member}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode())
+            self._host.put_value(HOLDING, each, None)
+        self._host.put_value(HOLDING, f"made for {member}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode())
 
     def _compare_copies(self, policy: Policy, key: str, names: Collection[str]) -> None:
         """Bring holders their shares, and take back what a restored database lacks."""
         made, now = self._find_key(key), time.monotonic()
         digest, due = made and made.digest, made.plan.holders if made else list_holders(policy, names)
         differing = []
-        for each, shares in self._room.list_present().items():
-            was, again_at = self._compared.get(each, (None, 0.0))
+        for participant, shares in self._room.list_present().items():
+            was, again_at = self._compared.get(participant, (None, 0.0))
             is_due = was != (key, digest) or now >= again_at
-            if is_due and (shares or each in due) and (shares is None or shares != digest):
-                self._compared[each] = (key, digest), now + ASK_AGAIN_SECONDS
-                differing.append(each)
+            if is_due and (shares or participant in due) and (shares is None or shares != digest):
+                self._compared[participant] = (key, digest), now + ASK_AGAIN_SECONDS
+                differing.append(participant)
         taken = self._room.take(differing, len(differing), seconds=0)
         for answer in self._room.ask(taken, HolderRequest(compare=StoredThresholdKey(key=made))).values():
             if answer.newer and self._is_later(answer.newer, made):
@@ -178,7 +178,7 @@ class ThresholdKeyManager:
 
     def _is_later(self, sent: ThresholdKey, here: ThresholdKey | None) -> bool:
         with self._host.log() as (_, history):
-            policies = [each.policy for each in all_policies(history)]
+            policies = [policy.policy for policy in all_policies(history)]
         try:
             check_copy(sent, policies)
         except QuorumsealError:
@@ -186,18 +186,18 @@ class ThresholdKeyManager:
         return here is None or is_newer(sent, here, policies)
 
     def _find_key(self, key: str) -> ThresholdKey | None:
-        kept = self._host.recall(HOLDING, key)
+        kept = self._host.get_value(HOLDING, key)
         return None if kept is None else read_shared_key(kept)
 
     def _store(self, made: ThresholdKey) -> None:
-        self._host.remember(HOLDING, Key.of(made.public_key).id, write_message(made))
+        self._host.put_value(HOLDING, Key.of(made.public_key).id, write_message(made))
 
 
 def _plan(state: LogState, names: Collection[str], needed: int) -> DkgParams:
     holders = list_holders(state.policy, names)
     if len(holders) < needed:
         raise HoldersMissingError(
-            dict.fromkeys({*names} - {each.name for each in holders}, HolderFailure.AWAY)
+            dict.fromkeys({*names} - {participant.name for participant in holders}, HolderFailure.AWAY)
         )
     return DkgParams(
         organisation=state.root.organisation, needed=needed, holders=holders, session=os.urandom(32)

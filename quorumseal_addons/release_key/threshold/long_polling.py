@@ -104,7 +104,7 @@ class HolderPollQueue:
     def list_present(self) -> dict[Participant, str | None]:
         """Return who waits, and with which shares."""
         with self._changed:
-            return {holder: each.shares for holder, each in self._waiting.items() if not each.question.done()}
+            return {holder: poll.shares for holder, poll in self._waiting.items() if not poll.question.done()}
 
     def take(
         self, holders: Collection[Participant], count: int, *, seconds: float, shares: str | None = None
@@ -112,15 +112,25 @@ class HolderPollQueue:
         """Return so many of some holders once they wait, in their order; none if too few come."""
 
         def find_ready() -> list[Participant]:
-            calls = ((each, self._waiting[each]) for each in holders if each in self._waiting)
+            calls = (
+                (participant, self._waiting[participant])
+                for participant in holders
+                if participant in self._waiting
+            )
             return [
-                each for each, call in calls if not call.question.done() and shares in (None, call.shares)
+                participant
+                for participant, call in calls
+                if not call.question.done() and shares in (None, call.shares)
             ]
 
         with self._changed:
             self._changed.wait_for(lambda: len(find_ready()) >= count, seconds)
             ready = find_ready()[:count]
-            return {each: self._waiting.pop(each) for each in ready} if len(ready) == count else {}
+            return (
+                {participant: self._waiting.pop(participant) for participant in ready}
+                if len(ready) == count
+                else {}
+            )
 
     def ask(
         self, taken: Mapping[Participant, PendingPoll], question: HolderRequest
@@ -142,5 +152,5 @@ class HolderPollQueue:
                 if (given := answer.result()) is not None:
                     answers[asked[answer]] = given
         with self._changed:
-            self._asked = {holder: each for holder, each in self._asked.items() if each not in asked}
+            self._asked = {holder: future for holder, future in self._asked.items() if future not in asked}
         return answers

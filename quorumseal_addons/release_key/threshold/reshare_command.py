@@ -46,17 +46,17 @@ def run(arguments: Namespace) -> int:
         with host.log() as (state, history):
             holders, policies = (
                 require_readable(state.settings).holders,
-                [each.policy for each in all_policies(history)],
+                [policy.policy for policy in all_policies(history)],
             )
         if holders is None:
             reason = "The policy has no release key in shares, so there is nothing to hand on"
             command = "quorumseal release-key create --help"
             raise UserFacingError("shares.none", reason, "See how to make one:", command=command)
         if arguments.holders or arguments.threshold is not None or arguments.one_administrator:
-            wishes = PolicyEditOptions(
+            edit_options = PolicyEditOptions(
                 holders=_changed(holders, arguments, state.policy), is_unattended=arguments.yes
             )
-            propose(arguments, plan_of(state.root, state.policy), wishes)
+            propose(arguments, plan_of(state.root, state.policy), edit_options)
             return ExitCode.DONE
         screen = Screen(sys.stderr if arguments.json else sys.stdout)
         needed = _agree(host, holders, policies, screen, yes=arguments.yes)
@@ -113,5 +113,11 @@ def _agree(
 def _agents_text(holders: Set[Participant]) -> str:
     """An attacker may have a colleague's new agent."""
     return (
-        all_of({f"{each.name} (agent {fingerprint(Key.of(each.agent_key))})" for each in holders}) or "nobody"
+        all_of(
+            {
+                f"{participant.name} (agent {fingerprint(Key.of(participant.agent_key))})"
+                for participant in holders
+            }
+        )
+        or "nobody"
     )

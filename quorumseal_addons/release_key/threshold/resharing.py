@@ -14,14 +14,14 @@ from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyEr
 
 def list_holders(policy: Policy, names: Iterable[str]) -> tuple[Participant, ...]:
     """Return those of these signers who have an agent, in the order of every plan."""
-    keys = ((each.name, load_key(each.key)) for each in agents_of(names, policy))
+    keys = ((key.name, load_key(key.key)) for key in agents_of(names, policy))
     return tuple(Participant(name=name, agent=key.raw) for name, key in keys if key)
 
 
-def list_remaining(plan: DkgParams, policy: Policy) -> tuple[Participant, ...]:
+def list_remaining(params: DkgParams, policy: Policy) -> tuple[Participant, ...]:
     """Return the holders whose agents the policy still lists: no others hand the key on."""
-    listed = list_holders(policy, (each.name for each in plan.holders))
-    return tuple(each for each in plan.holders if each in listed)
+    listed = list_holders(policy, (participant.name for participant in params.holders))
+    return tuple(participant for participant in params.holders if participant in listed)
 
 
 def is_in_use(made: ThresholdKey, policy: Policy) -> bool:
@@ -29,10 +29,13 @@ def is_in_use(made: ThresholdKey, policy: Policy) -> bool:
     return holders is not None and holders.key == Key.of(made.public_key).id
 
 
-def is_handed_on(plan: DkgParams, policy: Policy) -> bool:
+def is_handed_on(params: DkgParams, policy: Policy) -> bool:
     """Whether the holders of a plan are those of the policy, by their agents and by number."""
     holders = require_settings(policy).holders
-    return (holders and (list_holders(policy, holders.names), holders.needed)) == (plan.holders, plan.needed)
+    return (holders and (list_holders(policy, holders.names), holders.needed)) == (
+        params.holders,
+        params.needed,
+    )
 
 
 def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]) -> bool:
@@ -52,5 +55,5 @@ def check_copy(made: ThresholdKey, policies: Sequence[Policy]) -> None:
     if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, policy) for policy in readable):
         raise ThresholdKeyError("these are not the shares of the policy's release key")
     made.check_confirmations()
-    for each in made.dealings:
-        check_dealing(made.plan, each)  # else holders could forge the shares of any key
+    for contribution in made.dealings:
+        check_dealing(made.plan, contribution)  # else holders could forge the shares of any key

@@ -58,8 +58,8 @@ class ThresholdSigner:
         """Return a signature; raise an error that names the holders if too few are left."""
         signature, shares = None, self._made.digest
         while signature is None:
-            left = [each for each in self._holders if each not in self.faults]
-            left.sort(key=lambda each: self._delays[each] // _MAX_DELAY_SECONDS)
+            left = [holder for holder in self._holders if holder not in self.faults]
+            left.sort(key=lambda participant: self._delays[participant] // _MAX_DELAY_SECONDS)
             seconds = SIGNERS_SECONDS if len(left) >= self._needed else 0
             taken = self._room.take(left, self._needed, seconds=seconds, shares=shares)
             if not taken:
@@ -70,8 +70,8 @@ class ThresholdSigner:
         return signature
 
     def _try_to_sign(self, message: bytes, taken: Mapping[Participant, PendingPoll]) -> bytes | None:
-        numbers = {each: self._made.plan.number_of(each.name) for each in taken}
-        commitments = {numbers[each]: call.commitment for each, call in taken.items()}
+        numbers = {participant: self._made.plan.number_of(participant.name) for participant in taken}
+        commitments = {numbers[participant]: call.commitment for participant, call in taken.items()}
         signing = SigningRound(self.public.raw, message, commitments)
         question = PartialSignRequest(
             shares=self._made.digest,
@@ -82,11 +82,13 @@ class ThresholdSigner:
             ),
         )
         began, answers = time.monotonic(), self._room.ask(taken, HolderRequest(sign=question))
-        parts = {each: answer.part for each, answer in answers.items() if answer.part}
+        parts = {participant: answer.part for participant, answer in answers.items() if answer.part}
         if len(parts) == len(taken):
             self._delays[[*answers][-1]] += time.monotonic() - began
             with suppress(QuorumsealError):  # to check each part takes much longer
-                signature = signing.join_parts({numbers[each]: part for each, part in parts.items()})
+                signature = signing.join_parts(
+                    {numbers[participant]: part for participant, part in parts.items()}
+                )
                 self.public.verify(signature, message)
                 self.honest.update(parts)
                 return signature

@@ -33,7 +33,7 @@ class CoordinatorCluster:
     def __init__(self, team: ProcessOrg, database: str, stack: ExitStack) -> None:
         self.team, self.database, self._stack = team, database, stack
         machines = ["one"] if database.startswith("sqlite") else ["one", "two"]
-        self.addresses = {each: self._reserve_address() for each in machines}
+        self.addresses = {machine: self._reserve_address() for machine in machines}
         self.processes: dict[str, subprocess.Popen[str]] = {}
         with chdir(team.machine("operator")):
             self.org = set_up_founded(f"--database {database}")
@@ -69,8 +69,8 @@ class CoordinatorCluster:
 
     def find_writer(self) -> str:
         def serves(machine: str) -> bool:
-            with closing(self.link("dan", machine, patience=0)) as link:
-                return code_of(link.get_pending) is None
+            with closing(self.link("dan", machine, patience=0)) as transport:
+                return code_of(transport.get_pending) is None
 
         return eventually(lambda: next(filter(serves, self.addresses), None))
 
@@ -80,10 +80,10 @@ class CoordinatorCluster:
         return request("rita", policy, now(), version=version, notes=notes.to_json(), artifacts=artifacts)
 
 
-def is_acknowledged(link: Transport, envelope: Envelope) -> bool:
+def is_acknowledged(transport: Transport, envelope: Envelope) -> bool:
     """No answer is no failure, but an error is: also of a statement that was sent before."""
     try:
-        link.submit(envelope, ())
+        transport.submit(envelope, ())
     except QuorumsealError as error:
         if error.code != UNREACHABLE:
             raise

@@ -182,7 +182,7 @@ def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
     cluster.query("ALTER SYSTEM SET client_min_messages = error")
     cluster.replicate_synchronously()
     cluster.stop_replica()
-    answer = replicated.writer.run(lambda batch: batch.transaction.put_paper("note", "alice", b"text"))
+    answer = replicated.writer.run(lambda batch: batch.transaction.kv_put("note", "alice", b"text"))
     eventually(lambda: cluster.query(CANCEL_WAITS))
     with refuses("coordinator.cannot_write", "synchronous replication"):
         answer.result()

@@ -47,24 +47,24 @@ class Load:
                 yield
             finally:
                 self._over.set()
-        for each in self._threads:
-            each.result()
+        for future in self._threads:
+            future.result()
 
     def wait_for_progress(self) -> None:
         """Each caller may have had one answer on its way, which shows nothing."""
         enough = len(self.acknowledged) + 2 * CALLERS
         while len(self.acknowledged) < enough:
-            for each in filter(Future.done, self._threads):
-                each.result()
+            for future in filter(Future.done, self._threads):
+                future.result()
             time.sleep(0.01)
 
     def _release(self) -> None:
         links = {who: self._site.link(who) for who in ("rita", "bob", "carol")}
         while not self._over.is_set():
             asked = self._site.draft(f"{next(self._versions)}.0")
-            for who, link in links.items():
+            for who, transport in links.items():
                 envelope = sign(asked, who) if who == "rita" else approval(who, asked, now(), ROLES, "")
-                while not is_acknowledged(link, envelope):
+                while not is_acknowledged(transport, envelope):
                     if self._over.is_set():
                         return
                 self.acknowledged.append(canonical_json(envelope.to_json()))
@@ -106,7 +106,7 @@ def end_sessions(site: CoordinatorCluster, _: Load) -> None:
 
 def count_statements(agent: Agent) -> Counter[bytes]:
     entries = (read_entry(data) for page in agent.replica.pages() for data in page.entries)
-    return Counter(canonical_json(each.body) for each in entries if each.type is EntryType.STATEMENT)
+    return Counter(canonical_json(entry.body) for entry in entries if entry.type is EntryType.STATEMENT)
 
 
 def test_no_mishap_loses_or_doubles_what_was_acknowledged(

@@ -22,16 +22,16 @@ FATES = {"killed": signal.SIGKILL, "stopped": signal.SIGTERM, "frozen": signal.S
 @pytest.mark.parametrize("fate", FATES)
 def test_a_standby_goes_on_where_the_writer_was(site: CoordinatorCluster, fate: str) -> None:
     site.start()
-    link, asked = site.link("alice"), site.draft("2.0")
-    eventually(lambda: is_acknowledged(link, sign(asked, "rita")))
+    transport, asked = site.link("alice"), site.draft("2.0")
+    eventually(lambda: is_acknowledged(transport, sign(asked, "rita")))
     writer, approved = site.processes[site.find_writer()], approval("alice", asked, now(), ROLES, "")
 
     began = time.monotonic()
     writer.send_signal(FATES[fate])
     if fate == "stopped":
         site.team.finish(writer)  # until then it may answer itself
-    eventually(lambda: is_acknowledged(link, approved))
+    eventually(lambda: is_acknowledged(transport, approved))
     sys.stdout.write(f"\n{fate}: the caller has its answer after {time.monotonic() - began:.1f} s\n")
 
     with site.agent("dan") as agent:
-        assert len(agent.sync().open[asked.digest].ceremony.decisions) == 1
+        assert len(agent.sync().open_ceremonies[asked.digest].ceremony.decisions) == 1

@@ -36,14 +36,14 @@ def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
 ) -> None:
     set_clock(site.team, timedelta(0))
     asked = site.draft("2.0", lasts=2 * HOUR)
-    link, approved = site.link("alice", "one", patience=0), approval("alice", asked, now(), ROLES, "")
+    transport, approved = site.link("alice", "one", patience=0), approval("alice", asked, now(), ROLES, "")
     site.start("one")
-    eventually(lambda: code_of(lambda: link.submit(sign(asked, "rita"), ())) is None)
+    eventually(lambda: code_of(lambda: transport.submit(sign(asked, "rita"), ())) is None)
     size = stored_size(site)
 
     def check_nothing_is_written(alarms: int) -> None:
-        eventually(lambda: code_of(link.get_pending) == "caller.clock")
-        assert code_of(lambda: link.submit(approved, ())) in ("caller.clock", UNREACHABLE)
+        eventually(lambda: code_of(transport.get_pending) == "caller.clock")
+        assert code_of(lambda: transport.submit(approved, ())) in ("caller.clock", UNREACHABLE)
         eventually(lambda: site.running_log("one").count("nothing is written") >= alarms)
         time.sleep(1.5)  # it looks for what is due each second, also without a caller
         assert stored_size(site) == size
@@ -56,6 +56,6 @@ def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
     check_nothing_is_written(alarms=2)
 
     set_clock(site.team, timedelta(0))
-    eventually(lambda: code_of(lambda: link.submit(approved, ())) is None)
+    eventually(lambda: code_of(lambda: transport.submit(approved, ())) is None)
     with site.agent("dan") as agent:
-        assert len(agent.sync().open[asked.digest].ceremony.decisions) == 1
+        assert len(agent.sync().open_ceremonies[asked.digest].ceremony.decisions) == 1

@@ -44,7 +44,7 @@ def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: 
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
     message = wire.StartRequest(statement=statement).SerializeToString()
     assert error_of(ask_raw, served, "Start", message).code == "limit.size"
-    assert not served.state.open
+    assert not served.state.open_ceremonies
 
 
 def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:

@@ -19,22 +19,22 @@ from tests.harness.keys import secret
 def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
     with GrpcOrg(postgresql_url) as first, GrpcOrg(postgresql_url, founded=False) as standby:
         assert error_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
-        link = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
-        link.submit(sign(first.draft(), "rita"), ())
+        transport = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
+        transport.submit(sign(first.draft(), "rita"), ())
         size = first.state.size
         with ThreadPoolExecutor() as pool:
-            page = pool.submit(link.read_log, first.state.policy.log.origin, size, wait_seconds=60)
+            page = pool.submit(transport.read_log, first.state.policy.log.origin, size, wait_seconds=60)
             eventually(lambda: first.api.calls_in_progress)
             first.close()
             eventually(lambda: standby.api.calls_in_progress)
-            link.submit(sign(standby.draft("2.0"), "rita"), ())
+            transport.submit(sign(standby.draft("2.0"), "rita"), ())
             assert (page.result().start, len(page.result().entries)) == (size, 1)
 
 
 def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
-    link, state = served.link("dan"), served.state
+    transport, state = served.link("dan"), served.state
     with ThreadPoolExecutor() as pool:
-        page = pool.submit(link.read_log, state.policy.log.origin, state.size, wait_seconds=60)
+        page = pool.submit(transport.read_log, state.policy.log.origin, state.size, wait_seconds=60)
         eventually(lambda: served.api.calls_in_progress)
         served.api.close()
         assert error_of(page.result).facts["cause"] == "coordinator.closing"

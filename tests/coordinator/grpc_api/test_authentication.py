@@ -15,11 +15,11 @@ from tests.kernel.results import OK, answer
 
 @pytest.mark.slow
 def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
-    codes = {each: error_of(ask_raw, served, each, b"", ()).code for each in METHODS}
+    codes = {method: error_of(ask_raw, served, method, b"", ()).code for method in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
     token = ((CALL_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
-    others = [each for each in METHODS if each not in ("GetInvitation", "Enroll", "StartForJob")]
-    assert {error_of(ask_raw, served, each, b"", token).code for each in others} == {"caller.not_allowed"}
+    others = [method for method in METHODS if method not in ("GetInvitation", "Enroll", "StartForJob")]
+    assert {error_of(ask_raw, served, other, b"", token).code for other in others} == {"caller.not_allowed"}
     assert error_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
 
 
@@ -36,8 +36,8 @@ def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: G
         (token_of("dan") * 2, "caller.token"),
     ]
     errors = [error_of(ask_raw, served, "GetPolicy", b"", token) for token, _ in cases]
-    assert [each.code for each in errors] == [code for _, code in cases]
-    assert {each.facts["status"] for each in errors} == {"UNAUTHENTICATED"}
+    assert [error.code for error in errors] == [code for _, code in cases]
+    assert {error.facts["status"] for error in errors} == {"UNAUTHENTICATED"}
 
 
 def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:

@@ -35,7 +35,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         yield from ()
 
     calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/Decide") for _ in range(number)]
-    return [each.future(nothing(), metadata=token) for each in calls]
+    return [call.future(nothing(), metadata=token) for call in calls]
 
 
 @pytest.mark.slow
@@ -95,7 +95,7 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
         ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
     )
     error_of(served.link("mallory").get_pending)
-    assert [each.getMessage() for each in caplog.records] == ["refused a call"]
+    assert [record.getMessage() for record in caplog.records] == ["refused a call"]
     assert "hunter2" not in repr(vars(caplog.records[0]))
     monkeypatch.setattr(served.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
     error = error_of(served.link("dan").read_log, None, 0)
@@ -127,9 +127,9 @@ def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) 
         strangers: list[Any] = []
         for _ in range(5):
             strangers.extend(open_silent_calls(served, 8, ()))
-            eventually(lambda: sum(not each.done() for each in strangers) == 8)
+            eventually(lambda: sum(not stranger.done() for stranger in strangers) == 8)
         served.approve(served.ask())
-        assert sum(not each.done() for each in strangers) == 8, "those wait for their error"
+        assert sum(not stranger.done() for stranger in strangers) == 8, "those wait for their error"
 
 
 @pytest.mark.slow

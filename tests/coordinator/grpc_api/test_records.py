@@ -14,11 +14,11 @@ def shape_of_value(kind: Any) -> object:
     if not (isinstance(kind, type) and issubclass(kind, Frozen)):
         return None
     hints = get_type_hints(kind)
-    return {name: shape_of_value(hints[name]) for name, each in kind.__fields__.items() if each.repr}
+    return {name: shape_of_value(hints[name]) for name, field in kind.__fields__.items() if field.repr}
 
 
 def shape_of_message(kind: Descriptor | None) -> object:
-    return kind and {each.name: shape_of_message(each.message_type) for each in kind.fields}
+    return kind and {field.name: shape_of_message(field.message_type) for field in kind.fields}
 
 
 def test_the_message_has_the_fields_that_json_prints() -> None:
@@ -30,7 +30,7 @@ def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> Non
     assert error_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
     served.approve(served.ask(), "alice")
     record = wire.GetRecordResponse.FromString(ask_raw(served, "GetRecord", asked)).record
-    seats = [([one.who for one in each.signed], [*each.awaits]) for each in record.requests[0].seats]
+    seats = [([one.who for one in role.signed], [*role.awaits]) for role in record.requests[0].seats]
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 
@@ -41,6 +41,6 @@ def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> No
     while not pages or token:
         asked = wire.ListRecordsRequest(page_size=2, page_token=token).SerializeToString()
         answer = wire.ListRecordsResponse.FromString(ask_raw(served, "ListRecords", asked))
-        pages.append([each.version for each in answer.records])
+        pages.append([record.version for record in answer.records])
         token = answer.next_page_token
     assert pages == [["3", "2"], ["1"]]

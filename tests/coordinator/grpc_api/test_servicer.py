@@ -24,7 +24,10 @@ def attached(size: int, filling: bytes = b"x") -> Attachment:
 
 
 def evidence(*files: Attachment) -> tuple[Evidence, ...]:
-    return tuple(Evidence(name=f"{number}.txt", attachment=each.digest) for number, each in enumerate(files))
+    return tuple(
+        Evidence(name=f"{number}.txt", attachment=attachment.digest)
+        for number, attachment in enumerate(files)
+    )
 
 
 def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> None:
@@ -44,7 +47,7 @@ def test_a_statement_may_come_again_and_by_a_colleague(served: GrpcOrg) -> None:
     served.link("dan").submit(envelope, ())
     size = served.state.size
     served.link("rita").submit(envelope, ())
-    assert (served.state.size, len(served.state.open)) == (size, 1)
+    assert (served.state.size, len(served.state.open_ceremonies)) == (size, 1)
 
 
 def test_a_error_of_the_rules_arrives_with_its_facts(served: GrpcOrg) -> None:
@@ -77,8 +80,8 @@ def test_a_statement_with_the_wrong_attachments_leaves_nothing(
 ) -> None:
     rita, draft = served.link("rita"), served.draft(reason=reason.digest, evidence=evidence(*files))
     assert error_of(rita.submit, sign(draft, "rita"), sent).code == code
-    assert not served.state.open
-    assert not rita.get_attachments([each.digest for each in sent])
+    assert not served.state.open_ceremonies
+    assert not rita.get_attachments([attachment.digest for attachment in sent])
 
 
 @pytest.mark.slow
@@ -86,28 +89,28 @@ def test_the_largest_attachments_come_back_whole_among_unknown_ones(served: Grpc
     files = [attached(7 << 20), attached(8 << 20), *(attached(SALT_BYTES + size) for size in range(30))]
     served.link("rita").submit(sign(served.draft(evidence=evidence(*files)), "rita"), files)
     unknown = [attached(size, b"?").digest for size in range(100)]
-    found = served.link("dan").get_attachments([*unknown, *(each.digest for each in files)])
-    assert found == {each.digest: each for each in files}
+    found = served.link("dan").get_attachments([*unknown, *(attachment.digest for attachment in files)])
+    assert found == {attachment.digest: attachment for attachment in files}
 
 
 def test_a_quota_is_one_signers_own_and_stops_no_veto(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), attached_bytes_per_day=250_000) as served:
-        link, file = served.link("dan"), attached(125_000)
+        transport, file = served.link("dan"), attached(125_000)
 
         def ask(version: str, by: str) -> None:
-            link.submit(sign(served.draft(version, by, evidence=evidence(file)), by), [file])
+            transport.submit(sign(served.draft(version, by, evidence=evidence(file)), by), [file])
 
         ask("1", "carol")
         ask("2", "carol")
         assert error_of(ask, "3", "carol").code == "attachment.quota"
         ask("3", "rita")
         asked, notes = (
-            [*served.state.open.values()][-1].request,
+            [*served.state.open_ceremonies.values()][-1].request,
             DecisionNotes(reason=REASON.digest).to_json(),
         )
         veto = Rejection(signer="carol", signed_at=now(), request=asked.digest, roles=names("security"))
-        link.submit(sign(replace(veto, notes=notes), "carol"), [REASON])
-        assert asked.digest not in served.state.open
+        transport.submit(sign(replace(veto, notes=notes), "carol"), [REASON])
+        assert asked.digest not in served.state.open_ceremonies
 
 
 def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: GrpcOrg) -> None:
@@ -115,11 +118,11 @@ def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: GrpcOrg) -> 
     assert links[0].read_log(origin, size, wait_seconds=0.01).entries == ()
     with ThreadPoolExecutor(len(links)) as pool:
         threads = threading.active_count()
-        pages = [pool.submit(each.read_log, origin, size, wait_seconds=60) for each in links]
+        pages = [pool.submit(transport.read_log, origin, size, wait_seconds=60) for transport in links]
         eventually(lambda: served.api.calls_in_progress == len(links))
         assert threading.active_count() <= threads + len(links)
         served.ask()
-        assert [len(each.result(30).entries) for each in pages] == [1] * len(links)
+        assert [len(future.result(30).entries) for future in pages] == [1] * len(links)
 
 
 def test_a_reader_who_is_ahead_learns_it_without_waiting(served: GrpcOrg) -> None:
@@ -134,10 +137,13 @@ def test_the_policy_comes_with_its_roots(served: GrpcOrg) -> None:
 
 
 def test_a_newer_agents_veto_arrives_with_its_reason(served: GrpcOrg) -> None:
-    request, reason, link = served.ask(), attached(100), served.link("carol")
+    request, reason, transport = served.ask(), attached(100), served.link("carol")
     notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}
     veto = Rejection(
         signer="carol", signed_at=now(), request=request.digest, roles=names("security"), notes=notes
     )
-    link.submit(sign(veto, "carol"), [reason])
-    assert (served.state.open, link.get_attachments([reason.digest])) == ({}, {reason.digest: reason})
+    transport.submit(sign(veto, "carol"), [reason])
+    assert (served.state.open_ceremonies, transport.get_attachments([reason.digest])) == (
+        {},
+        {reason.digest: reason},
+    )

@@ -26,7 +26,7 @@ def backup(db_org: DatabaseOrg, tmp_path: Path) -> Path:
 def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as_a_file(
     db_org: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:
-    assert [each.stat().st_mode & 0o777 for each in tmp_path.glob("*backup*")] == [0o600]
+    assert [path.stat().st_mode & 0o777 for path in tmp_path.glob("*backup*")] == [0o600]
     assert examine_backup(backup, None) == ("acme", db_org.head)
     assert restore_backup(str(tmp_path / "new.db"), backup, "acme") == (db_org.head, None)
     _, former = restore_backup(str(tmp_path / "new.db"), backup, "acme")

@@ -15,7 +15,7 @@ def test_the_tail_comes_from_memory_as_the_database_would_give_it(db_org: Databa
     db_org.release()
     cold = LogReader(db_org.writer.storage)
     cold.follow(db_org.head)
-    entries = [each.entry.data for each in db_org.store.entries]
+    entries = [stored.entry.data for stored in db_org.store.entries]
     for start in range(2, len(entries)):
         page = db_org.writer.reader.find_page(FIRST, start)
         assert cold.find_page(FIRST, start) is None

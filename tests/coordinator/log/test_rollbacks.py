@@ -183,5 +183,5 @@ def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(db_org: Databa
         db_org.ask()
     db_org.check_stored()
     db_org.mark.rmdir()
-    eventually(lambda: db_org.head.state.open)
+    eventually(lambda: db_org.head.state.open_ceremonies)
     assert find_rewind(db_org.writer.storage, db_org.mark) is None

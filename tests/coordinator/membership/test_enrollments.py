@@ -20,7 +20,7 @@ from tests.harness.keys import key, secret
 
 def enrolled(served: GrpcOrg) -> list[tuple[str, object]]:
     found = map(open_enrollment, served.link("rita").get_pending().enrollments)
-    return sorted(((each.name, each.key) for each in found), key=str)
+    return sorted(((enrollment.name, enrollment.key) for enrollment in found), key=str)
 
 
 def may_call(served: GrpcOrg, who: str) -> bool:
@@ -92,10 +92,10 @@ def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
 def test_an_enrollment_that_does_not_fit_leaves_its_invitation_usable(
     served: GrpcOrg, changes: dict[str, Any], code: str
 ) -> None:
-    invitation, link = served.invite("erin"), served.link("dan")
-    link.enroll(enrollment_of("dan/2", secret("dan")))
-    assert error_of(link.enroll, enrollment_of("erin", invitation.key, **changes)).code == code
-    link.enroll(enrollment_of("erin", invitation.key))
+    invitation, transport = served.invite("erin"), served.link("dan")
+    transport.enroll(enrollment_of("dan/2", secret("dan")))
+    assert error_of(transport.enroll, enrollment_of("erin", invitation.key, **changes)).code == code
+    transport.enroll(enrollment_of("erin", invitation.key))
 
 
 @pytest.mark.parametrize("voucher", ["alice", "dan/witness", "mallory"])
@@ -105,29 +105,29 @@ def test_only_a_signers_own_signing_key_vouches_for_their_next(served: GrpcOrg, 
 
 
 def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(served: GrpcOrg) -> None:
-    link = served.link("dan")
-    link.enroll(enrollment_of("carol/1", secret("carol"), agent_key="carol/witness"))
-    link.enroll(enrollment_of("carol/2", secret("carol")))
+    transport = served.link("dan")
+    transport.enroll(enrollment_of("carol/1", secret("carol"), agent_key="carol/witness"))
+    transport.enroll(enrollment_of("carol/2", secret("carol")))
     assert enrolled(served) == [("carol", key("carol/2"))]
     assert not may_call(served, "carol/2")
     served.block("carol", "alice bob")
     assert enrolled(served) == []
     assert error_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
-    assert error_of(link.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
+    assert error_of(transport.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 
 def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(served: GrpcOrg) -> None:
-    link = served.link("rita")
+    transport = served.link("rita")
     for name in "alice", "bob", "dan":
         served.block("carol", name, invitation=key(f"{name}/invitation"))
     assert (
-        error_of(link.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
+        error_of(transport.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
         == "enrollment.voucher"
     )
-    assert error_of(link.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
-    assert link.get_pending().invited == ("carol",)
+    assert error_of(transport.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
+    assert transport.get_pending().invited == ("carol",)
     served.link(secret("bob/invitation")).enroll(enrollment_of("carol/2", secret("bob/invitation")))
-    link.enroll(enrollment_of("carol/false", secret("dan/invitation")))
+    transport.enroll(enrollment_of("carol/false", secret("dan/invitation")))
     assert {listed for _, listed in enrolled(served)} == {key("carol/2"), key("carol/false")}
 
     served.block("dan", "alice bob")
@@ -136,27 +136,27 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
 
 
 def test_one_may_enroll_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: GrpcOrg) -> None:
-    link = served.link("rita")
-    link.enroll(enrollment_of("dan", served.invite("dan").key))
+    transport = served.link("rita")
+    transport.enroll(enrollment_of("dan", served.invite("dan").key))
     assert enrolled(served) == []
-    link.enroll(enrollment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
+    transport.enroll(enrollment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
     assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
 
 
 def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrollment(served: GrpcOrg) -> None:
-    link, invitation = served.link("dan"), served.invite("erin")
-    link.enroll(enrollment_of("erin", invitation.key))
-    link.put_proposal(served.propose(expires=now() + DAY))
+    transport, invitation = served.link("dan"), served.invite("erin")
+    transport.enroll(enrollment_of("erin", invitation.key))
+    transport.put_proposal(served.propose(expires=now() + DAY))
     assert (enrolled(served), may_call(served, "erin")) == ([("erin", key("erin"))], True)
 
     settings = replace(SETTINGS, agents=(*SETTINGS.agents, AgentKey(name="erin", key=key("erin/witness"))))
-    link.put_proposal(
+    transport.put_proposal(
         served.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
     )
     assert (enrolled(served), may_call(served, "erin")) == ([], True)
 
-    link.put_proposal(served.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
-    link.enroll(enrollment_of("erin", invitation.key))
+    transport.put_proposal(served.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
+    transport.enroll(enrollment_of("erin", invitation.key))
     assert (enrolled(served), may_call(served, "erin")) == ([], False)
 
 

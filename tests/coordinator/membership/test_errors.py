@@ -18,39 +18,39 @@ def test_nobody_is_invited_under_a_malformed_name(served: GrpcOrg) -> None:
 
 def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(served: GrpcOrg) -> None:
     served.block("carol", "alice dan", invitation=key("thief/invitation"))
-    link = served.link("rita")
-    assert link.get_pending().invited == ("carol",)
+    transport = served.link("rita")
+    assert transport.get_pending().invited == ("carol",)
     served.block("dan", "alice bob")
     enrollment = enrollment_of("carol/false", secret("thief/invitation"))
-    assert error_of(link.enroll, enrollment).code == "invitation.withdrawn"
-    assert link.get_pending().enrollments == ()
+    assert error_of(transport.enroll, enrollment).code == "invitation.withdrawn"
+    assert transport.get_pending().enrollments == ()
 
 
 def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(served: GrpcOrg) -> None:
-    invitation, link = served.invite("erin"), served.link("rita")
+    invitation, transport = served.invite("erin"), served.link("rita")
     enrollment = enrollment_of("erin/phone", invitation.key, agent_key=None)
-    assert error_of(link.enroll, enrollment).code == "enrollment.keys"
-    assert (link.get_pending().enrollments, link.get_pending().invited) == ((), ("erin",))
+    assert error_of(transport.enroll, enrollment).code == "enrollment.keys"
+    assert (transport.get_pending().enrollments, transport.get_pending().invited) == ((), ("erin",))
 
 
 def test_an_expired_proposal_is_not_kept(served: GrpcOrg) -> None:
-    link, proposal = served.link("dan"), served.propose("alice", expires=now() - MINUTE)
-    assert error_of(link.put_proposal, proposal).code == "proposal.expired"
-    assert link.get_pending().proposals == ()
+    transport, proposal = served.link("dan"), served.propose("alice", expires=now() - MINUTE)
+    assert error_of(transport.put_proposal, proposal).code == "proposal.expired"
+    assert transport.get_pending().proposals == ()
 
 
 def test_an_oversized_proposal_is_not_kept(served: GrpcOrg, monkeypatch: pytest.MonkeyPatch) -> None:
-    link, proposal = served.link("dan"), served.propose("alice")
+    transport, proposal = served.link("dan"), served.propose("alice")
     # Only tens of thousands of inherited outcomes would reach the real limit.
     limit = len(proposal.policy_payload)
     monkeypatch.setattr("coordinator.membership.proposals.MAX_NEW_PROPOSAL_BYTES", limit)
-    assert error_of(link.put_proposal, proposal).code == "proposal.too_large"
-    assert link.get_pending().proposals == ()
+    assert error_of(transport.put_proposal, proposal).code == "proposal.too_large"
+    assert transport.get_pending().proposals == ()
 
 
 def test_a_proposal_whose_log_key_is_missing_does_not_hold_up_the_next_proposal() -> None:
     org = InMemoryOrg()
     unusable, usable = org.propose(log=witnessed_log(by="log/lost")), org.propose()
-    with org.step() as step:
-        adopt_first_valid(step, [unusable, usable], LogKeys(lambda: [secret("log")]))
+    with org.step() as state_machine:
+        adopt_first_valid(state_machine, [unusable, usable], LogKeys(lambda: [secret("log")]))
     assert org.state.policy.digest == usable.policy.digest

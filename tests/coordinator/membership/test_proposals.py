@@ -25,8 +25,8 @@ from tests.harness.in_memory_org import ROOT, founding, proposal_of, witnessed_l
 from tests.harness.keys import key, secret
 
 
-def kept(link: Transport) -> list[str]:
-    return [each.policy.digest for each in link.get_pending().proposals]
+def kept(transport: Transport) -> list[str]:
+    return [proposal.policy.digest for proposal in transport.get_pending().proposals]
 
 
 @pytest.mark.slow
@@ -38,55 +38,58 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
         with served.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
             store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
-        invitations, link = {name: served.invite(name) for name in roles}, served.link("alice")
+        invitations, transport = {name: served.invite(name) for name in roles}, served.link("alice")
         for name, invitation in invitations.items():
-            assert name == "alice" or kept(link) == []
+            assert name == "alice" or kept(transport) == []
             served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
-        (first,) = link.get_pending().proposals
-        assert error_of(link.put_proposal, founding(at=now())).code == "proposal.stale"
-        assert error_of(link.get_attachments, [key("log").id]).code == "coordinator.not_founded"
+        (first,) = transport.get_pending().proposals
+        assert error_of(transport.put_proposal, founding(at=now())).code == "proposal.stale"
+        assert error_of(transport.get_attachments, [key("log").id]).code == "coordinator.not_founded"
 
         # carol loses her key before she has signed.
         again = served.invite("carol")
-        link.enroll(enrollment_of("carol/2", again.key))
+        transport.enroll(enrollment_of("carol/2", again.key))
         assert (
-            error_of(link.put_proposal, sign_proposal(first, secret("alice"), None)).code == "proposal.stale"
+            error_of(transport.put_proposal, sign_proposal(first, secret("alice"), None)).code
+            == "proposal.stale"
         )
-        (draft,) = link.get_pending().proposals
+        (draft,) = transport.get_pending().proposals
         for label in "alice", "bob", "carol/2", "carol/2":
-            link.put_proposal(sign_proposal(draft, secret(label), None))
+            transport.put_proposal(sign_proposal(draft, secret(label), None))
         assert served.state.policy.lineage == (draft.policy.digest,)
         pending = served.link("carol/2").get_pending()
         assert (pending.proposals, pending.enrollments, pending.invited) == ((), (), ())
 
 
 def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: GrpcOrg) -> None:
-    link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
-    link.put_proposal(proposal)
-    link.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
-    assert awaited_signers(link.get_pending().proposals[0], served.state) == ("bob", "carol")
-    link.put_proposal(sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), served.state))
-    assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
+    transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+    transport.put_proposal(proposal)
+    transport.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
+    assert awaited_signers(transport.get_pending().proposals[0], served.state) == ("bob", "carol")
+    transport.put_proposal(
+        sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), served.state)
+    )
+    assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
 def test_nobody_spoils_a_kept_proposal_by_sending_its_policy_with_other_parts(served: GrpcOrg) -> None:
-    link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
-    link.put_proposal(proposal)
-    link.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
-    assert link.get_pending().proposals == (proposal,)
+    transport, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+    transport.put_proposal(proposal)
+    transport.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
+    assert transport.get_pending().proposals == (proposal,)
 
 
 def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_here(served: GrpcOrg) -> None:
-    link, state = served.link("dan"), served.state
+    transport, state = served.link("dan"), served.state
     own_root = replace(
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
     )
     coup = proposal_of(served.propose("").policy, own_root, "dan rita", state)
     for proposal in served.propose(""), coup:
-        assert error_of(link.put_proposal, proposal).code == "proposal.not_signed"
+        assert error_of(transport.put_proposal, proposal).code == "proposal.not_signed"
     elsewhere = served.propose(log=witnessed_log(by="mallory"))
-    assert error_of(link.put_proposal, elsewhere).code == "proposal.log_key"
-    assert kept(link) == []
+    assert error_of(transport.put_proposal, elsewhere).code == "proposal.log_key"
+    assert kept(transport) == []
 
 
 def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) -> None:
@@ -95,37 +98,39 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) ->
     flood = [served.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
     for each in flood:
         bob.put_proposal(each)
-    assert {*kept(bob)} == {each.policy.digest for each in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])}
+    assert {*kept(bob)} == {
+        proposal.policy.digest for proposal in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])
+    }
 
 
 def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(served: GrpcOrg) -> None:
-    link, proposal = served.link("dan"), served.propose("carol")
-    link.put_proposal(proposal)
+    transport, proposal = served.link("dan"), served.propose("carol")
+    transport.put_proposal(proposal)
     served.block("carol", "alice bob")
     for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
         with served.storage.writing() as transaction:
             tend_proposals(
                 transaction, MemberDirectory(load_papers(transaction), served.state), at=now() + age
             )
-        assert kept(link) == expected
+        assert kept(transport) == expected
 
 
 def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: GrpcOrg) -> None:
-    link, _, proposal = served.link("dan"), served.ask(), served.propose()
+    transport, _, proposal = served.link("dan"), served.ask(), served.propose()
     served.api._membership.close()  # The call itself must adopt the policy, without the background thread.
-    link.put_proposal(proposal)
-    assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
+    transport.put_proposal(proposal)
+    assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])
 
 
 def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: GrpcOrg) -> None:
-    link, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
+    transport, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
     with served.storage.writing() as transaction:
         put_drafted(transaction, served.propose(""), at=now())
         put_drafted(transaction, draft, at=now())
     served.block("carol", "alice")
-    assert kept(link) == [draft.policy.digest]
+    assert kept(transport) == [draft.policy.digest]
     for name in "alice", "bob":
-        link.put_proposal(sign_proposal(draft, secret(name), served.state))
+        transport.put_proposal(sign_proposal(draft, secret(name), served.state))
     assert served.state.policy.log.key == key("log/2")
 
 
@@ -152,7 +157,11 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
 ) -> None:
     roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()
     with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
-        membership, follow, link = served.api._membership, served.writer.reader.follow, served.link("alice")
+        membership, follow, transport = (
+            served.api._membership,
+            served.writer.reader.follow,
+            served.link("alice"),
+        )
 
         def call_then_follow(head: LogHead | None, added: Sequence[bytes]) -> None:
             membership.refresh()
@@ -165,10 +174,10 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
         for name in roles:
             invitation = served.invite(name)
             served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
-        (draft,) = link.get_pending().proposals
+        (draft,) = transport.get_pending().proposals
         monkeypatch.setattr(served.writer.reader, "follow", call_then_follow)
         for name in roles:
-            link.put_proposal(sign_proposal(draft, secret(name), None))
+            transport.put_proposal(sign_proposal(draft, secret(name), None))
         assert set(known) == {True}
 
 
@@ -178,11 +187,11 @@ def test_a_proposal_that_waits_is_not_verified_again(
     served.link("dan").put_proposal(served.propose("alice"))
     served.block("carol", "alice bob")
     with served.storage.writing() as transaction, monkeypatch.context() as patch:
-        roll, costly = MemberDirectory(load_papers(transaction), served.state), list[object]()
+        members, costly = MemberDirectory(load_papers(transaction), served.state), list[object]()
         for name in "check_follows", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
-        tend_proposals(transaction, roll, at=now())
-        assert (complete_proposals(roll), costly, len(load_papers(transaction).proposals)) == ([], [], 1)
+        tend_proposals(transaction, members, at=now())
+        assert (complete_proposals(members), costly, len(load_papers(transaction).proposals)) == ([], [], 1)
 
 
 @pytest.mark.parametrize("is_stale", [False, True])

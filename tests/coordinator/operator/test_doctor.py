@@ -55,7 +55,7 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
 def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> None:
     set_up()
     mishap()
-    assert sum(says in each for each in complaints(ends=3)) == 1
+    assert sum(says in complaint for complaint in complaints(ends=3)) == 1
 
 
 def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:

@@ -23,9 +23,9 @@ on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 @contextmanager
 def publishing(db_org: DatabaseOrg, *directories: Path) -> Iterator[BundleWriter]:
-    with closing(BundleWriter(db_org.writer, directories)) as publisher:
-        publisher.start()
-        yield publisher
+    with closing(BundleWriter(db_org.writer, directories)) as bundle_writer:
+        bundle_writer.start()
+        yield bundle_writer
 
 
 @pytest.fixture(autouse=True)
@@ -48,16 +48,16 @@ def written(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_path: Path) -> None:
-    with publishing(db_org, tmp_path / "web") as publisher:
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
         with refuses("status.missing"):
-            publisher.get_published(None)
+            bundle_writer.get_published(None)
         db_org.look()
         for version in ("1.0", "2.0"):
             asked = db_org.approve(db_org.ask(version=version))
             with refuses("release.unwitnessed"):
-                publisher.get_published(asked.digest)
+                bundle_writer.get_published(asked.digest)
             db_org.look()
-            published = publisher.get_published(asked.digest)
+            published = bundle_writer.get_published(asked.digest)
             assert (published.bundle, published.status) == (db_org.bundle(asked), db_org.status_file())
             assert published.places == (f"{tmp_path}/web/widget@{version}.quorumseal.json",)
             assert Path(published.places[0]).read_bytes() == published.bundle
@@ -71,8 +71,8 @@ def test_the_status_comes_first_and_after_a_restart_only_what_is_new(
     for version in ("1.0", "2.0"):
         db_org.release(version)
         written.clear()
-        with publishing(db_org, tmp_path / "web") as publisher:
-            publisher.get_published(None)
+        with publishing(db_org, tmp_path / "web") as bundle_writer:
+            bundle_writer.get_published(None)
         assert written == ["status.json", f"widget@{version}.quorumseal.json", ".quorumseal-delivered"]
 
 
@@ -87,9 +87,9 @@ def test_an_emptied_directory_gets_the_bundles_of_all_logs(
     second = db_org.release("2.0")
     if bookmark is not None:
         PublishDirectory(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
-    with publishing(db_org, tmp_path / "web") as publisher:
-        publisher.get_published(None)
-    found = [each.read_bytes() for each in sorted((tmp_path / "web").glob("widget*"))]
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        bundle_writer.get_published(None)
+    found = [path.read_bytes() for path in sorted((tmp_path / "web").glob("widget*"))]
     assert found == [db_org.bundle(first), db_org.bundle(second)]
 
 
@@ -100,36 +100,38 @@ def test_a_directory_that_fails_is_no_place_stops_no_other_and_is_tried_again(
 ) -> None:
     (tmp_path / "bad").touch()
     asked = db_org.release()
-    with publishing(db_org, tmp_path / "bad", tmp_path / "good") as publisher:
-        assert [Path(each).parent.name for each in publisher.get_published(asked.digest).places] == ["good"]
-        assert [each.code for each in publisher.obstacles()] == ["publication.directory"]
+    with publishing(db_org, tmp_path / "bad", tmp_path / "good") as bundle_writer:
+        assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == [
+            "good"
+        ]
+        assert [error.code for error in bundle_writer.obstacles()] == ["publication.directory"]
         (tmp_path / "bad").unlink()
-        eventually(lambda: not publisher.obstacles())
-        assert len(publisher.get_published(asked.digest).places) == 2
+        eventually(lambda: not bundle_writer.obstacles())
+        assert len(bundle_writer.get_published(asked.digest).places) == 2
     shutil.rmtree(tmp_path / "good")
-    assert [Path(each).parent.name for each in publisher.get_published(asked.digest).places] == ["bad"]
+    assert [Path(place).parent.name for place in bundle_writer.get_published(asked.digest).places] == ["bad"]
 
 
 @on_sqlite
 def test_a_revocation_is_in_the_status_before_any_witness_has_seen_it(db_org: DatabaseOrg) -> None:
     db_org.release()
-    with publishing(db_org) as publisher:
-        assert not open_status(publisher.get_published(None).status, db_org.trust).revocations
+    with publishing(db_org) as bundle_writer:
+        assert not open_status(bundle_writer.get_published(None).status, db_org.trust).revocations
         db_org.release(action="revoke", witness="")
-        assert open_status(publisher.get_published(None).status, db_org.trust).revocations
+        assert open_status(bundle_writer.get_published(None).status, db_org.trust).revocations
 
 
 @on_sqlite
 def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
     db_org.release()
-    with publishing(db_org) as publisher:
+    with publishing(db_org) as bundle_writer:
         for _ in range(2):
             db_org.wait(DAY)
-            assert open_status(publisher.get_published(None).status, db_org.trust).signed_at == db_org.now
+            assert open_status(bundle_writer.get_published(None).status, db_org.trust).signed_at == db_org.now
         later = Checkpoint(db_org.state.policy.log.origin, 99, bytes(32))
         db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
         with refuses("log.rewound"):
-            publisher.get_published(None)
+            bundle_writer.get_published(None)
 
 
 @on_sqlite

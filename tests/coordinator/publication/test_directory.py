@@ -24,7 +24,7 @@ def test_other_bytes_under_a_name_are_kept_under_another(tmp_path: Path) -> None
     for data in (b"first", b"first", b"second", b"second"):
         PublishDirectory(tmp_path).add("bundle", data)
     assert (tmp_path / "bundle").read_bytes() == b"second"
-    assert sorted(each.read_bytes() for each in tmp_path.iterdir()) == [b"first", b"second"]
+    assert sorted(path.read_bytes() for path in tmp_path.iterdir()) == [b"first", b"second"]
 
 
 def test_a_link_is_not_followed_and_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
@@ -48,7 +48,7 @@ def test_a_full_disk_leaves_the_old_file_and_no_draft(
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(UserFacingError, match="No space left"):
         PublishDirectory(tmp_path).replace("status.json", b"new")
-    assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"old"]
+    assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"old"]
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../up", "in/side", "/root"])

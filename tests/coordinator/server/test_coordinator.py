@@ -91,7 +91,7 @@ def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
         asked = org.draft(version="2.0")
         host.submit(sign(asked, "rita"), [])
         with host.log(wait_seconds=60) as (state, _):
-            assert list(state.open) == [org.submit(sign(asked, "rita")).digest]
+            assert list(state.open_ceremonies) == [org.submit(sign(asked, "rita")).digest]
 
 
 def test_systemd_hears_what_it_has_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:

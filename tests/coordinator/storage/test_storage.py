@@ -64,25 +64,25 @@ def test_it_finds_what_a_store_in_memory_finds_whether_stored_or_only_added(stor
 def test_an_attempt_that_raises_leaves_nothing_and_keeps_what_came_before(storage: Storage) -> None:
     with storage.writing() as transaction:
         transaction.add(note(0), ["all"])
-        transaction.put_paper("invitation", "alice", b"first")
+        transaction.kv_put("invitation", "alice", b"first")
         with suppress(KeyError), transaction.attempt():
             transaction.add(note(1), ["all"])
-            transaction.put_paper("invitation", "alice", None)
+            transaction.kv_put("invitation", "alice", None)
             transaction.put_attachment(TEXT)
-            assert transaction.papers("invitation") == {}
+            assert transaction.kv_items("invitation") == {}
             assert transaction.attachments([TEXT.digest]) == {TEXT.digest: TEXT}
             raise KeyError
         assert transaction.find("all") == [note(0)]
         write(transaction)
     with storage.reading() as transaction:
-        assert (transaction.size, transaction.papers("invitation")) == (1, {"alice": b"first"})
+        assert (transaction.size, transaction.kv_items("invitation")) == (1, {"alice": b"first"})
         assert transaction.attachments([TEXT.digest]) == {}
 
 
 def test_papers_are_replaced_and_removed_and_an_attachment_may_come_twice(storage: Storage) -> None:
     for data in (b"first", b"second", None):
         with storage.writing() as transaction:
-            transaction.put_paper("invitation", "alice", data)
+            transaction.kv_put("invitation", "alice", data)
             transaction.put_attachment(TEXT)
         with storage.reading() as transaction:
             assert transaction.find_paper("invitation", "alice") == data
@@ -104,14 +104,14 @@ def test_entries_follow_only_the_head_that_is_there(storage: Storage) -> None:
 def test_a_reader_sees_one_moment(storage: Storage) -> None:
     with storage.reading() as reader:
         with storage.writing() as transaction:
-            transaction.put_paper("invitation", "alice", b"later")
-        assert reader.papers("invitation") == {}
+            transaction.kv_put("invitation", "alice", b"later")
+        assert reader.kv_items("invitation") == {}
 
 
 def test_programs_that_write_take_turns(storage: Storage, database_url: str) -> None:
     def count(_: int) -> None:
         with closing(Storage(database_url, "acme")) as own, own.writing() as transaction:
-            transaction.put_paper("tally", "", (transaction.find_paper("tally", "") or b"") + b"|")
+            transaction.kv_put("tally", "", (transaction.find_paper("tally", "") or b"") + b"|")
 
     with ThreadPoolExecutor(4) as pool:
         [*pool.map(count, range(8))]

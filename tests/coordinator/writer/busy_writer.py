@@ -18,15 +18,25 @@ from tests.harness.keys import secret
 
 
 def ask(version: str, batch: Batch) -> str:
-    step = batch.step
-    if step.state is None:
-        step.adopt(founding(at=step.at))
-    assert step.state is not None
-    notes, artifacts = RequestNotes(deadline=step.at + DAY).to_json(), (subject(content=version.encode()),)
-    asked = request("rita", step.state.policy, step.at, version=version, notes=notes, artifacts=artifacts)
-    step.submit(sign(asked, "rita"))
+    state_machine = batch.step
+    if state_machine.state is None:
+        state_machine.adopt_policy(founding(at=state_machine.at))
+    assert state_machine.state is not None
+    notes, artifacts = (
+        RequestNotes(deadline=state_machine.at + DAY).to_json(),
+        (subject(content=version.encode()),),
+    )
+    asked = request(
+        "rita",
+        state_machine.state.policy,
+        state_machine.at,
+        version=version,
+        notes=notes,
+        artifacts=artifacts,
+    )
+    state_machine.submit(sign(asked, "rita"))
     for each in ("alice", "carol"):
-        step.submit(approval(each, asked, step.at, ROLES))
+        state_machine.submit(approval(each, asked, state_machine.at, ROLES))
     return asked.digest
 
 

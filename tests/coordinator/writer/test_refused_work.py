@@ -26,7 +26,7 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: D
 
     def append_and_begin(batch: Batch) -> None:
         batch.step.submit(sign(db_org.draft(), "rita"))
-        batch.step.adopt(proposal)
+        batch.step.adopt_policy(proposal)
 
     with pytest.raises(ValueError, match="begins a log"):
         db_org.writer.run(append_and_begin).result()

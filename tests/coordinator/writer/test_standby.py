@@ -49,7 +49,7 @@ def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) 
     standby, asked = db_org.start(has_mark=False), db_org.ask()
     with refuses("coordinator.standby"):
         standby.run(lambda _: None).result()
-    assert [each.writes for each in standby.storage.coordinators()] == [True, False]
+    assert [coordinator.writes for coordinator in standby.storage.coordinators()] == [True, False]
     db_org.writer.close()
     eventually(lambda: standby.is_serving)
     db_org.writer = standby
@@ -124,7 +124,7 @@ def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(db_
         assert keyless.is_serving
         db_org.writer = db_org.start()
         eventually(lambda: db_org.writer.is_serving)
-        assert [each.code for each in keyless.obstacles()] == ["coordinator.log_key"]
+        assert [error.code for error in keyless.obstacles()] == ["coordinator.log_key"]
         db_org.release()
 
 
@@ -180,6 +180,6 @@ def check_kept(database: str, directory: Path, acknowledged: list[str]) -> None:
         with storage.reading() as transaction:
             head = load_head(transaction)
             assert head is not None
-            logged = [each.entry.ceremony for each in transaction.find("releases")]
+            logged = [stored.entry.ceremony for stored in transaction.find("releases")]
     assert len({*logged}) == len(logged)
     assert {line.strip() for line in acknowledged} <= {*logged}

@@ -54,10 +54,10 @@ def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(db_org: Data
     drafts, heads = [db_org.draft(version=f"1.{number}") for number in range(5)], list[object]()
     db_org.writer.watch(heads.append)
     with one_batch(db_org):
-        answers = [send(db_org, each) for each in drafts * 2]
-    assert not any(each.exception() for each in answers)
+        answers = [send(db_org, request) for request in drafts * 2]
+    assert not any(future.exception() for future in answers)
     assert len(heads) == 1
-    assert len(db_org.head.state.open) == db_org.head.state.size - db_org.state.size == 5
+    assert len(db_org.head.state.open_ceremonies) == db_org.head.state.size - db_org.state.size == 5
 
 
 @pytest.mark.parametrize("error", [QuorumsealError("some.code"), KeyError("a defect")])
@@ -65,18 +65,18 @@ def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbors_nothing(
     db_org: DatabaseOrg, error: Exception
 ) -> None:
     def fail(batch: Batch) -> None:
-        batch.transaction.put_paper("kind", "name", b"data")
+        batch.transaction.kv_put("kind", "name", b"data")
         raise error
 
     first, bad, last = (db_org.draft(version=each) for each in "123")
     with one_batch(db_org):
         answers = [send(db_org, first), send(db_org, bad, fail), send(db_org, last)]
-    assert [each.exception() for each in answers] == [None, error, None]
-    for each in (first, last):
-        InMemoryOrg.submit(db_org, sign(each, "rita"))
+    assert [future.exception() for future in answers] == [None, error, None]
+    for request in (first, last):
+        InMemoryOrg.submit(db_org, sign(request, "rita"))
     db_org.submit(sign(bad, "rita"))
     db_org.check_stored()
-    assert db_org.writer.run(lambda batch: batch.transaction.papers("kind")).result() == {}
+    assert db_org.writer.run(lambda batch: batch.transaction.kv_items("kind")).result() == {}
 
 
 def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_org: DatabaseOrg) -> None:
@@ -88,7 +88,9 @@ def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(db_o
     with refuses("coordinator.storage"):
         answers[0].result()
     answers[1].result()
-    assert [each.request.version for each in db_org.head.state.open.values()] == ["2"]
+    assert [
+        ceremony_state.request.version for ceremony_state in db_org.head.state.open_ceremonies.values()
+    ] == ["2"]
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
@@ -130,7 +132,7 @@ def test_time_passes_without_a_caller(db_org: DatabaseOrg) -> None:
     for _ in range(4):
         InMemoryOrg.wait(db_org, DAY)
         eventually(lambda: db_org.head.state.size == db_org.state.size)
-    assert not db_org.head.state.open
+    assert not db_org.head.state.open_ceremonies
     db_org.check_stored()
 
 
@@ -148,7 +150,7 @@ def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(
     db_org.clock_error = off
     with refuses("coordinator.read_only"):
         db_org.approve(asked)
-    assert [each.code for each in db_org.writer.obstacles()] == ["coordinator.read_only"]
+    assert [error.code for error in db_org.writer.obstacles()] == ["coordinator.read_only"]
     db_org.clock_error = timedelta(0)
     eventually(lambda: not db_org.writer.obstacles())
     db_org.approve(asked)
@@ -161,9 +163,9 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) 
     db_org.stop()
     db_org.clock_error = 1000 * DAY
     db_org.restart(agreed=False)
-    db_org.writer.run(lambda batch: batch.transaction.put_paper("kind", "name", b"")).result()
+    db_org.writer.run(lambda batch: batch.transaction.kv_put("kind", "name", b"")).result()
     with refuses("coordinator.read_only", "no caller's clock"):
-        db_org.writer.run(lambda batch: batch.step.settle()).result()
+        db_org.writer.run(lambda batch: batch.step.process_timers()).result()
     db_org.check_stored()
 
 
@@ -201,7 +203,7 @@ def test_one_batch_may_end_a_log_and_begin_the_next(db_org: DatabaseOrg) -> None
     asked, proposal = db_org.draft(), db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(db_org):
         last_of_old = send(db_org, asked)
-        first_of_new = db_org.writer.run(lambda batch: batch.step.adopt(proposal))
+        first_of_new = db_org.writer.run(lambda batch: batch.step.adopt_policy(proposal))
     assert (last_of_old.exception(), first_of_new.exception()) == (None, None)
     InMemoryOrg.submit(db_org, sign(asked, "rita"))
     last = db_org.checkpoint()

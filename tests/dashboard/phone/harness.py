@@ -49,7 +49,7 @@ from tests.harness.keys import secret
 
 SCRIPT: Final = Finding(
     code="install-script",
-    mark=Severity.ALARM,
+    mark=Severity.CRITICAL,
     says="A new script runs at installation",
     quotes=('"postinstall": "node scripts/setup.js"',),
 )
@@ -90,7 +90,9 @@ class PhoneHarness(GrpcOrg):
         settings = replace(SETTINGS, veto_window=veto_window).to_json()
         self.writer.clock.record_agreement()
         self.writer.run(
-            lambda batch: batch.step.adopt(founding(at=now(), signers=signers, rules=rules, notes=settings))
+            lambda batch: batch.step.adopt_policy(
+                founding(at=now(), signers=signers, rules=rules, notes=settings)
+            )
         ).result()
         self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
         app = make_app(self.host, PagesSettings(approval_page=PAGE))
@@ -148,7 +150,12 @@ class PhoneHarness(GrpcOrg):
     def despite(self, asked: Request) -> set[str]:
         """Return the warnings that the record says pia has approved despite."""
         seats = self.record(asked).request(asked.digest).seats
-        return next(set(each.despite) for role in seats for each in role.signed if each.who == "pia")
+        return next(
+            set(counted_approval.despite)
+            for role in seats
+            for counted_approval in role.signed
+            if counted_approval.who == "pia"
+        )
 
 
 class PhoneBrowser:

@@ -89,7 +89,7 @@ def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
         "root": b64encode(write_payload(acme.state.root)).decode(),
         "policy": b64encode(write_payload(policy)).decode(),
         "request": sign(asked, "rita").to_json(),
-        "decisions": [each.to_json() for each in looks],
+        "decisions": [envelope.to_json() for envelope in looks],
         "attachments": {found.digest: b64encode(found.data).decode()},
         "state": "open",
     }
@@ -133,7 +133,7 @@ def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown
     phone.lie(lambda said: said["decisions"].pop(0))
     phone.open(asked)
     phone.tap("Approve", "You approved")
-    signed = {each.finding.says: each.signed_by for each in acme.record(asked).findings}
+    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
     assert signed == {
         SCRIPT.says: ("erin",),
         "Shown on a phone, with the findings of alice and bob": ("pia",),
@@ -234,7 +234,7 @@ def test_after_a_dropped_rejection_the_page_has_promised_nothing(
     phone.tap("Reject", "You sent your no")
     assert phone.words.endswith("can check that it arrived. If much depends on it, call one.")
     assert "ended" not in phone.words
-    assert asked.digest in acme.state.open
+    assert asked.digest in acme.state.open_ceremonies
 
 
 def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: PhoneBrowser) -> None:
@@ -256,7 +256,7 @@ def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
     phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
     phone.open(asked)
     phone.tap("Approve", "It is still open")
-    assert asked.digest in acme.state.open
+    assert asked.digest in acme.state.open_ceremonies
 
 
 def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: PhoneBrowser) -> None:

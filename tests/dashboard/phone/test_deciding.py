@@ -45,7 +45,7 @@ def test_the_record_says_despite_which_warnings_a_phone_approved(
     phone.write("Called alice.")
     phone.tap("Approve despite 2 warnings", "You approved")
     assert acme.despite(asked) == {"install-script", "tests-failed"}
-    signed = {each.finding.says: each.signed_by for each in acme.record(asked).findings}
+    signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
     assert signed[SCRIPT.says] == ("alice", "bob", "pia")
     assert signed["Shown on a phone, with the findings of alice and bob"] == ("pia",)
 

@@ -54,7 +54,7 @@ def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: 
     with serving(lambda _: answer) as address:
         agent: Any = Agent(origin := f"http://localhost:{address.partition(':')[2]}")
         assert compare_pages(agent) == (not says)
-    assert [each.startswith(f"approval page for pia: {origin} {says}") for each in agent.troubles] == [
+    assert [trouble.startswith(f"approval page for pia: {origin} {says}") for trouble in agent.troubles] == [
         True
     ] * bool(says)
 

@@ -61,11 +61,11 @@ def mail_to(name: str, receiver: MailReceiver, subject: str) -> str:
             if name in mail["To"] and subject in mail["Subject"]:
                 return " ".join(f"{mail['Subject']} {mail.get_content()}".split())
         time.sleep(0.1)
-    raise AssertionError([(each["To"], each["Subject"]) for each in receiver.mails])
+    raise AssertionError([(mail["To"], mail["Subject"]) for mail in receiver.mails])
 
 
 def assert_says(text: str, *phrases: str) -> None:
-    assert [each for each in phrases if each not in text] == [], text
+    assert [phrase for phrase in phrases if phrase not in text] == [], text
 
 
 def test_every_view_names_both_warnings_and_who_approved_despite_them(

@@ -37,7 +37,7 @@ _CONTROL: Final = tar(entry("./control", "Package: widget\nDepends: libc6\n"))
 
 def with_checksums(data: bytes) -> bytes:
     blocks = (data[at : at + 512] for at in range(0, len(data), 512))
-    return b"".join(with_checksum(each) if each[257:262] == b"ustar" else each for each in blocks)
+    return b"".join(with_checksum(block) if block[257:262] == b"ustar" else block for block in blocks)
 
 
 def _files(data: bytes) -> dict[str, bytes]:
@@ -102,12 +102,12 @@ def _seen_by_python(data: bytes, format_: ArchiveFormat) -> Iterator[bytes]:
     with suppress(Exception), warnings.catch_warnings(action="ignore"):
         if format_ is ArchiveFormat.ZIP:
             with zipfile.ZipFile(io.BytesIO(data)) as archive:
-                named = (each for each in archive.infolist() if re.search(r"[^./]", each.filename))
-                yield from (archive.read(each) for each in named if not each.is_dir())
+                named = (info for info in archive.infolist() if re.search(r"[^./]", info.filename))
+                yield from (archive.read(info) for info in named if not info.is_dir())
         elif format_ is ArchiveFormat.ARCHIVE:
             with tarfile.open(fileobj=io.BytesIO(data)) as members:
-                files = (each for each in members if each.isreg() and re.search(r"[^./]", each.name))
-                yield from (file.read() for each in files if (file := members.extractfile(each)))
+                files = (info for info in members if info.isreg() and re.search(r"[^./]", info.name))
+                yield from (file.read() for info in files if (file := members.extractfile(info)))
 
 
 def check_nothing_is_hidden(data: bytes, found: Inventory) -> None:
@@ -161,7 +161,7 @@ def seeds() -> Iterator[bytes]:
     for saved_by_docker in (False, True):
         saved = image(first, saved_by_docker=saved_by_docker, Entrypoint=["a"], Env=["A=b"], User="a")
         with tarfile.open(fileobj=io.BytesIO(saved)) as members:
-            files = [(each.name, file.read()) for each in members if (file := members.extractfile(each))]
+            files = [(info.name, file.read()) for info in members if (file := members.extractfile(info))]
         yield b"\6" + _NEXT.join(b"%b\n%b" % (name.encode(), text) for name, text in files)
     for package in _PACKAGES:
         written = _NEXT.join(f"{name}\n{text}".encode() for name, text in package.items())

@@ -32,7 +32,7 @@ def read_evidence(data: bytes) -> None:
     files = [EvidenceFile(name="report", report=(report := read_file(data)))]
     if report.passed:
         with suppress(ElementTree.ParseError):
-            tags = {each.tag for each in ElementTree.fromstring(data).iter()}  # noqa: S314 - hostile on purpose
+            tags = {element.tag for element in ElementTree.fromstring(data).iter()}  # noqa: S314 - hostile on purpose
             check_honest(not tags & {"failure", "error"}, report)
     asked = sample(checks=frozenset({"tests", "vulnerabilities"}))
     write_findings([*find_claims(asked, files, files, {"a.tgz": frozenset({f"sha256:{reports.OURS}"})})])
@@ -63,7 +63,7 @@ def evidence() -> Iterator[bytes]:
         {"lockfileVersion": 3, "packages": {"node_modules/qs": {"version": "1", "hasInstallScript": True}}},
         {"schemaVersion": 2, "layers": [{"digest": "a"}]},
     ]
-    yield from (json.dumps(each, separators=(",", ":")).encode() for each in documents)
+    yield from (json.dumps(document, separators=(",", ":")).encode() for document in documents)
     for kind, predicate in {
         "https://slsa.dev/provenance/v1": reports.PROVENANCE,
         "https://slsa.dev/provenance/v0.2": reports.OLD_PROVENANCE,

@@ -47,16 +47,16 @@ def _export(status: str | None) -> set[object]:
     options = Namespace(bundle="bundle", trust="trust", status=status, to="to", allow_demo=False, json=False)
     with patch.object(approvals_command, "datetime", Mock(now=lambda _: AT)):
         approvals_command.run(options)
-    return {(each.name, each.read_bytes()) for each in Path("to").iterdir()}
+    return {(path.name, path.read_bytes()) for path in Path("to").iterdir()}
 
 
 def _verify_image(status: str | None) -> set[object]:
-    known, bundles = gather_knowledge("trust", status, offline=True), [Path("bundle").read_bytes()]
+    trust_context, bundles = gather_knowledge("trust", status, offline=True), [Path("bundle").read_bytes()]
     registry = Mock(fetch_manifest=lambda _: Mock(digest=digest_of(b"image")))
     with patch.multiple(
         verification, Repository=lambda *_, **__: registry, fetch_attachments=lambda *_: bundles
     ):
-        found = verification.judge_image("acme.example/widget:1", known, _DEMANDS)
+        found = verification.judge_image("acme.example/widget:1", trust_context, _DEMANDS)
     return {(found.request, found.release.artifacts)}
 
 
@@ -97,7 +97,7 @@ def _audit(theft: CompromiseLevel, draft: bytes) -> None:
         lines = Attacker(theft).seal(draft)
         Path("file").write_bytes((statuses_in(lines) or lines)[-1])
         compare_document(audit, "file")
-    check_shown(*audit.doubts, *(each.says for each in audit.breaches))
+    check_shown(*audit.doubts, *(violation.says for violation in audit.breaches))
     check_honest(theft >= CompromiseLevel.LOG_KEY or not audit.breaches, audit.breaches)
 
 

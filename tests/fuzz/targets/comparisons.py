@@ -30,11 +30,13 @@ def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
             packages.append(Package.open(path, name, None, math.inf))
         changes.add(*packages)
     change = changes.finish(name)
-    if any(each.code.endswith(("unreadable", "outside", "duplicate-names")) for each in change.findings):
+    if any(
+        finding.code.endswith(("unreadable", "outside", "duplicate-names")) for finding in change.findings
+    ):
         return False
-    shown = "\n".join(line.text for each in change.files for line in each.lines if line.sign == "+")
+    shown = "\n".join(line.text for file in change.files for line in file.lines if line.sign == "+")
     texts = b"\n".join(text for path, text in _files(new).items() if path[-1].isalnum())
-    if not any(each.unread for each in change.files):
+    if not any(file.unread for file in change.files):
         for word in re.findall(rb"\w+", texts):
             check_honest(word in old or word.decode() in shown, word)
     return True

@@ -139,11 +139,13 @@ def _without_defects() -> Iterator[None]:
     logged = list[logging.LogRecord]()
     with patch.object(logging.Logger, "handle", lambda _, record: logged.append(record)):
         yield
-    for record in (each for each in logged if each.levelno >= logging.ERROR):
+    for record in (log_record for log_record in logged if log_record.levelno >= logging.ERROR):
         raise AssertionError(record.getMessage()) from (record.exc_info and record.exc_info[1])
 
 
-_METHODS: Final = {each.name: each for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
+_METHODS: Final = {
+    method.name: method for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
+}
 _KEYS: Final = {"alice": "alice/witness", "erin": "erin/invitation", "mallory": "mallory"}
 _HEADERS: Final = {name: str(AuthToken.make("acme", secret(each), at=_NOW)) for name, each in _KEYS.items()}
 _JOB_TOKEN: Final = FakeOidcIssuer().mint("any", "3.0", _NOW).decode()
@@ -177,11 +179,11 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
         raise QuorumsealError(code)
 
     ThresholdKeyManager(site.host)
-    door, limits = OidcAdmission(site.host, secret("ci")), Limits(stranger_seconds=0)
+    admission, limits = OidcAdmission(site.host, secret("ci")), Limits(stranger_seconds=0)
     answers = CoordinatorServicer(
         site.writer, site.membership, site.host.published, site.host.handlers.get, limits
     )
-    calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: door.admit), limits)
+    calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: admission.admit), limits)
     handler: Any = calls._handler(_METHODS[method], answers.by_call[method])
     context = SimpleNamespace(
         invocation_metadata=lambda: [(CALL_HEADER, header)], peer=str, read=read, write=ignore, abort=abort
@@ -295,13 +297,13 @@ def read_route(data: bytes) -> bool:
         "path": unquote(asked[2].decode()),
         "raw_path": asked[2],
         "query_string": asked[3],
-        "headers": [each.partition(b": ")[::2] for each in lines],
+        "headers": [line.partition(b": ")[::2] for line in lines],
     }
     with _without_defects():
         start, *parts = asyncio.run(_fetch(site, scope, body))
         status, headers = start["status"], dict(start["headers"])
         site.end_input(may_change=status == 200 and asked[1] == b"POST")
-    page = b"".join(each["body"] for each in parts)
+    page = b"".join(part["body"] for part in parts)
     assert status < 500, page
     check_honest(b"content-security-policy" in headers, headers)
     if b"html" in headers.get(b"content-type", b""):

@@ -18,7 +18,7 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
 from quorumseal.artifacts.sidecars import write_beside
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.policy_context import recall
+from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.proposal_checks import check_change, check_founding, check_sponsored
 from quorumseal.governance.review import review_change
@@ -27,7 +27,7 @@ from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.proposals import awaited_signers, check_follows, merge_proposals
+from quorumseal.rules.proposals import awaited_signers, check_valid_successor, merge_proposals
 from quorumseal.wire.grpc_client import GrpcTransport
 from quorumseal.wire.messages import write_envelope
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
@@ -60,10 +60,10 @@ _FIRST_END: Final = _LATER.org.state.size, _LATER.org.checkpoint()
 _LATER.start_new_log()
 _PROPOSED: Final = _ORG.propose("alice", expires=_ORG.now + 300 * DAY)
 _ENROLLS: Final = write_payload(enrollment("erin"))
-_LOG: Final = [each.entry.data for each in _LATER.org.store.entries]
+_LOG: Final = [stored.entry.data for stored in _LATER.org.store.entries]
 _MARKS: Final = {
     **{b"log%d" % index: data for index, data in enumerate(_LOG)},
-    **{b"fork%d" % each.position: each.entry.data for each in _FORK.store.entries},
+    **{b"fork%d" % stored.position: stored.entry.data for stored in _FORK.store.entries},
     b"now": _ORG.checkpoint(),
     b"end": _FIRST_END[1],
     b"new": _LATER.org.checkpoint(),
@@ -107,7 +107,7 @@ def _read_log(agent: Agent) -> None:
         agent.sync()
     except QuorumsealError:
         check_honest(agent.replica.file.run("SELECT * FROM entries") == before, "it was refused, and kept")
-        if not agent.replica.is_forked:
+        if not agent.replica.has_split_view:
             raise
     for proof in agent.replica.forks():
         check_honest(_FORK.state.checkpoint.text.encode() in proof.smaller + proof.larger, proof)
@@ -119,8 +119,8 @@ def _read_log(agent: Agent) -> None:
 def _fetch(agent: Agent) -> None:
     with patch.multiple("signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_ADD_ON_SECONDS=-1):
         published, status = fetch_published(agent, _ORG.case(_RELEASED))
-    check_honest(status.heads[-1] == _ORG.state.ledger.head, status)
-    check_shown(*(each.add_on for each in published.undelivered))
+    check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
+    check_shown(*(delivery.add_on for delivery in published.undelivered))
     with TemporaryDirectory() as directory:
         written = write_beside(directory, "widget-1.0", published.beside)
         inside = [file for each in written for file in Path(each).rglob("*") if file.is_file()]
@@ -128,26 +128,26 @@ def _fetch(agent: Agent) -> None:
 
 
 def _review_pending(agent: Agent) -> None:
-    pending, memory = (
+    pending, policy_context = (
         agent.link.get_pending(),
-        recall(agent.state, agent.history, agent.replica.count_stored_before),
+        load_policy_context(agent.state, agent.history, agent.replica.count_stored_before),
     )
     check_shown(*pending.invited)
-    for enrolled in open_enrollments(pending, memory.state):
+    for enrolled in open_enrollments(pending, policy_context.state):
         check_honest(write_payload(enrolled) == _ENROLLS, enrolled)
-    for each in open_proposals(pending, agent):
+    for proposal in open_proposals(pending, agent):
         with suppress(QuorumsealError):
-            check_sponsored(each, memory, at=_ORG.now)
-            check_change(each, memory, at=_ORG.now)
-        review = review_change(each, memory, at=_ORG.now)
-        check_honest(not review.signed_by or each.policy == _PROPOSED.policy, each)
+            check_sponsored(proposal, policy_context, at=_ORG.now)
+            check_change(proposal, policy_context, at=_ORG.now)
+        review = review_change(proposal, policy_context, at=_ORG.now)
+        check_honest(not review.signed_by or proposal.policy == _PROPOSED.policy, proposal)
 
 
 def _found(agent: Agent) -> None:
     """As alice's ``join`` does.  The coordinator makes up every key but hers."""
     own = enrollment("alice").keys
     for each in agent.link.get_pending().proposals[:1]:
-        check_follows(each, None, MemoryStore())
+        check_valid_successor(each, None, MemoryStore())
         proposal = merge_proposals(None, each, None)
         awaited_signers(proposal, None)
         root = check_founding(proposal, "acme", "alice", own, at=START)
@@ -158,7 +158,12 @@ def _found(agent: Agent) -> None:
 
 def _get_attachments(agent: Agent) -> None:
     found = agent.link.get_attachments([digest_of(b"a"), digest_of(b"b")])
-    check_honest(all(each.data in (b"a", b"b") and each.digest == key for key, each in found.items()), found)
+    check_honest(
+        all(
+            attachment.data in (b"a", b"b") and attachment.digest == key for key, attachment in found.items()
+        ),
+        found,
+    )
 
 
 def _call_others(agent: Agent) -> None:

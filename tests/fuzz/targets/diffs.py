@@ -29,7 +29,7 @@ _MAX_BYTES: Final = 4000
 def _split(text: bytes) -> list[tuple[str, int]]:
     """Of a line that is too long, only beginning and length are shown."""
     lines = (each.decode(errors="surrogateescape") for each in io.BytesIO(text))
-    return [(each[:120], len(each)) if len(each) > MAX_LINE_CHARS else (each, 0) for each in lines]
+    return [(line[:120], len(line)) if len(line) > MAX_LINE_CHARS else (line, 0) for line in lines]
 
 
 def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[str, int]]:
@@ -50,7 +50,7 @@ def show_difference(data: bytes) -> None:
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
     point_to = WarningLocations(findings, [name]).point_to
-    hunks = tuple(tuple(map(point_to, each)) for each in compare_texts(old, new, until=math.inf))
+    hunks = tuple(tuple(map(point_to, text)) for text in compare_texts(old, new, until=math.inf))
     file = ChangedFile(name=name, change=ChangeKind.CHANGED, hunks=hunks)
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
     change = ReleaseDiff(title=name, findings=findings, files=(file,))

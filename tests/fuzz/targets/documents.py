@@ -18,7 +18,7 @@ from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
-from quorumseal.terminal.untrusted_text import as_name, as_word, lookalike_warning, visible
+from quorumseal.terminal.untrusted_text import as_name, lookalike_warning, shell_quote, visible
 from quorumseal.wire.messages import read_object
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
@@ -55,7 +55,9 @@ def read_checkpoint(data: bytes) -> None:
     checkpoint = open_checkpoint(note, _ORIGIN, [secret("log").public])
     cosigned = read_cosignatures(note, [Cosigner("acme.example/alice", secret("alice/witness").public)])
     check_honest(_NOTE.startswith(checkpoint.text.encode()) or (is_stolen and not cosigned), note)
-    check_honest({each.at for each in cosigned} <= {datetime.fromtimestamp(_SECONDS, UTC)}, note)
+    check_honest(
+        {cosignature.at for cosignature in cosigned} <= {datetime.fromtimestamp(_SECONDS, UTC)}, note
+    )
 
 
 def checkpoints() -> list[bytes]:
@@ -96,7 +98,7 @@ def read_public_key(data: bytes) -> None:
 
 def public_keys() -> list[bytes]:
     keys = [secret(f"alice{each}").public for each in ("", "/p256", "/stick", "/p256-stick")]
-    return [*(each.ssh_blob for each in keys), *(each.to_pem() for each in keys[:2])]
+    return [*(key.ssh_blob for key in keys), *(key.to_pem() for key in keys[:2])]
 
 
 def show_text(data: bytes) -> None:
@@ -105,7 +107,7 @@ def show_text(data: bytes) -> None:
     with suppress(UnicodeError):
         texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
     for text in texts:
-        check_shown(*(show(text) for show in (visible, as_word, as_name, quoted)))
+        check_shown(*(show(text) for show in (visible, shell_quote, as_name, quoted)))
         lookalike_warning(text)
 
 

@@ -37,12 +37,12 @@ def _search_directory(data: bytes) -> None:
     """A name, and on the next line the request, of a bundle beside the honest one."""
     line, _, payload = data.partition(b"\n")
     name = os.fsdecode(line[:200].replace(b"/", b"").replace(b"\0", b""))
-    question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
+    inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     with TemporaryDirectory() as directory:
         other, honest = Path(directory, name + SUFFIX), Path(directory, "z" * 201 + SUFFIX)
         for path, said in (other, payload), (honest, _REQUEST):
             path.write_bytes(b'{"payload":"%b"}' % b64encode(said))
-        found = find_bundles(directory, question)
+        found = find_bundles(directory, inputs)
     check_honest(str(honest) in found, found)
     check_bundle_name(str(other), read_payload(_REQUEST, Request))
 
@@ -66,7 +66,7 @@ def _download(data: bytes) -> None:
                     address.decode(errors="replace"), [subject()], directory, [_OWN], no_progress
                 )
         finally:
-            for to in (each.address for each in calls):
+            for to in (recorded_request.address for recorded_request in calls):
                 path = normpath(unquote(unquote(to.target.partition("?")[0])).replace("\\", "/"))
                 check_honest(to.secure and f"https://{to.authority}{path}/".startswith(f"{_OWN}/"), to.target)
 

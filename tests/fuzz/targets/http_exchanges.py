@@ -29,10 +29,10 @@ def listening(answers: bytes) -> Iterator[list[RecordedRequest]]:
     calls = list[RecordedRequest]()
 
     def ask(
-        to: HTTPConnection, method: str, address: HttpUrl, headers: Mapping[str, str], body: bytes | None
+        to: HTTPConnection, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None
     ) -> HTTPResponse:
-        calls.append(RecordedRequest(method, address, headers, body))
-        return _ask(to, method, address, headers, body)
+        calls.append(RecordedRequest(method, url, headers, body))
+        return _ask(to, method, url, headers, body)
 
     with answering(answers), patch("quorumseal.system.http_client._ask", ask):
         yield calls

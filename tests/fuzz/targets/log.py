@@ -14,8 +14,8 @@ from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_founding, read_founders
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.policy_summary import describe
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import write_payload
@@ -32,8 +32,8 @@ from quorumseal.rules.ceremony_state import load_case
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Extension, KeyBlock, Reminder
 from quorumseal.rules.policies import read_policy
-from quorumseal.rules.state import LogState, advance, begin, read_snapshot, write_snapshot
-from quorumseal.rules.state_machine import CoordinatorStateMachine, next_change
+from quorumseal.rules.state import LogState, append_entry, read_snapshot, start_log, write_snapshot
+from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrollment
 from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
@@ -54,11 +54,11 @@ _OPEN: Final[Request] = _ORG.ask(version="2.0")
 
 def _check_still_readable(state: LogState, store: MemoryStore) -> None:
     """What a log has taken must stop nobody who reads it afterwards."""
-    opening = (each.entry for each in store.entries if each.entry.type is EntryType.STATEMENT)
+    opening = (stored.entry for stored in store.entries if stored.entry.type is EntryType.STATEMENT)
     try:
-        next_change(state)
+        next_timer_at(state)
         read_snapshot(write_snapshot(state), store)
-        for name in (each.ceremony for each in opening if each.ceremony and not each.previous):
+        for name in (entry.ceremony for entry in opening if entry.ceremony and not entry.previous):
             list(record_requests([load_case(store, name)], {}, state, store, AttachmentSet({}), at=_ORG.now))
     except QuorumsealError as error:
         raise AssertionError("the log can no longer be read") from error
@@ -68,7 +68,7 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
 def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
     """Return the org's log as a draft, and what its people have signed."""
     lines, marks = list[bytes](), dict[bytes, bytes]()
-    labels = {key(each).id: each.encode() for each in _MEMBERS}
+    labels = {key(member).id: member.encode() for member in _MEMBERS}
 
     def add(text: bytes) -> int:
         digest = digest_of(text).encode()
@@ -81,7 +81,7 @@ def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
     for logged in _ORG.store.entries:
         for written in reversed(re.findall(rb'\{"payload":.*?\]\}', logged.entry.data)):  # the root first
             envelope = read_object(written, Envelope)
-            by = b" ".join(labels[each.keyid] for each in envelope.signatures)
+            by = b" ".join(labels[signature.keyid] for signature in envelope.signatures)
             marks[written] = b"<e%d %b>" % (add(envelope.payload), by)
         lines.append(b"!<t%d>" % add(logged.entry.data))
     owners = Attacker(CompromiseLevel.EVERYTHING)
@@ -95,12 +95,12 @@ def read_log(data: bytes) -> None:
     lines = Attacker(theft, _draft_log()[1]).seal(data[1:])
     entries = [read_entry(line[1:]) for line in lines if line.startswith(b"!")]
     require(bool(entries), "log.empty")
-    state = begin(entries[0], store, pinned=None, at=at)
+    state = start_log(entries[0], store, pinned=None, at=at)
     for entry in entries[1:]:
-        state = advance(state, entry, store, at=at)
+        state = append_entry(state, entry, store, at=at)
     _check_still_readable(state, store)
     if theft is not CompromiseLevel.EVERYTHING and state.root == _ORG.state.root:
-        committed = {each.ceremony for each in entries if each.type is EntryType.COMMIT}
+        committed = {entry.ceremony for entry in entries if entry.type is EntryType.COMMIT}
         check_honest(state.policy == _ORG.state.policy and committed <= {_RELEASED.digest}, committed)
 
 
@@ -109,13 +109,13 @@ def _submit(envelope: Envelope, by: str) -> None:
     store = copy(_ORG.store)
     store.entries, store._labelled = [*store.entries], copy(store._labelled)
     store._labelled.update({label: [*found] for label, found in store._labelled.items()})
-    step = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
-    statement = step.submit(envelope)
-    assert step.state is not None
+    state_machine = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
+    statement = state_machine.submit(envelope)
+    assert state_machine.state is not None
     if len(store.entries) > len(_ORG.store.entries):
         check_honest(statement.signer == owner(by), statement)
-        check_honest(step.state.ledger.head == _ORG.state.ledger.head, statement)
-        _check_still_readable(step.state, store)
+        check_honest(state_machine.state.witness_state.head == _ORG.state.witness_state.head, statement)
+        _check_still_readable(state_machine.state, store)
 
 
 def read_statement(data: bytes) -> None:
@@ -185,8 +185,8 @@ def read_policy_text(data: bytes) -> None:
         joined = [enrollment(each) for each in read_founders(text)[1]]
         first = draft_founding(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
         root, proposed = first.root or root, first.policy
-        plan = plan_of(root, proposed)
-        check_honest(read_plan(write_plan(plan)) == plan, plan)
+        config = plan_of(root, proposed)
+        check_honest(read_policy_config(write_policy_config(config)) == config, config)
     describe(root, proposed)
     compare_policies(_ORG.state.root, policy, root, proposed)
 
@@ -195,14 +195,14 @@ def policies() -> Iterator[bytes]:
     with_jobs = FILE + FakeOidcIssuer().policy_lines(machine="ci")
     first = first_proposal(with_jobs)
     assert first.root is not None
-    written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_plan(plan_of(first.root, first.policy)))
+    written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_policy_config(plan_of(first.root, first.policy)))
     return iter([FILE.encode(), written.encode(), first.policy_payload, write_payload(_ORG.state.policy)])
 
 
 @cache
 def _release() -> VerifiedRelease:
-    question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
-    return verify(_BUNDLE, _ORG.trust, question, status=None, at=_ORG.now)
+    inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
+    return verify(_BUNDLE, _ORG.trust, inputs, status=None, at=_ORG.now)
 
 
 _SHIPPED: Final = (subject(content=b"signed"),)

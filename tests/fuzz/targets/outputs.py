@@ -54,16 +54,16 @@ def _read_descriptions(answer: bytes) -> bool:
 def _read_inspection(answer: bytes) -> bool:
     with patch.object(inspectors, "ask_child", lambda *_, **__: answer):
         found = inspectors.inspect(sample())
-    check_honest(all(each.encode() in answer for each in found.checks), found)
+    check_honest(all(check.encode() in answer for check in found.checks), found)
     signed = arrange_findings(found.findings)
     assert not signed or read_findings(write_findings(signed)) == signed
-    return all(each.code != inspectors.INSPECTOR_FAILED for each in signed)
+    return all(finding.code != inspectors.INSPECTOR_FAILED for finding in signed)
 
 
 def _read_claims(answer: bytes) -> bool:
     with patch.object(evaluation, "run_confined", lambda *_, **__: answer):
         found = evaluation.judge_evidence(sample(checks=evaluation.CHECKS), until=0)
-    is_proved = any(each.mark is Severity.PROVED for each in merge_findings(found.findings))
+    is_proved = any(finding.mark is Severity.PROVED for finding in merge_findings(found.findings))
     check_honest(not is_proved and "provenance" not in found.passed, found)
     return bool(found.passed)
 

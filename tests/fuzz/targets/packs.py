@@ -28,7 +28,7 @@ def _honest_pack() -> dict[str, bytes]:
     with TemporaryDirectory() as directory, chdir(directory):
         assert run(f"audit export pack {options} --log {hand_over(_ORG)}").exit == 0
         files = filter(Path.is_file, Path("pack").rglob("*"))
-        return {str(each.relative_to("pack")): each.read_bytes() for each in files}
+        return {str(path.relative_to("pack")): path.read_bytes() for path in files}
 
 
 def check_pack(data: bytes) -> None:
@@ -56,7 +56,7 @@ def _is_in_the_way(one: str, other: str) -> bool:
 
 def files() -> list[bytes]:
     names = MANIFEST, LOG, CHECKSUMS, "tables/sample.csv"
-    return [b"%b\n%b" % (each.encode(), _honest_pack()[each]) for each in names]
+    return [b"%b\n%b" % (name.encode(), _honest_pack()[name]) for name in names]
 
 
 TARGETS: Final = {"packs": Target(refusing(check_pack), files)}

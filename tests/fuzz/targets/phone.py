@@ -33,7 +33,7 @@ from tests.harness.documents import DAY, START, approval, need, rejection, reque
 from tests.harness.in_memory_org import POLICY, ROOT
 
 _ALARM: Final = Finding(
-    code="script", mark=Severity.ALARM, says="It runs a script", quotes=("node setup.js",)
+    code="script", mark=Severity.CRITICAL, says="It runs a script", quotes=("node setup.js",)
 )
 _SALT: Final = b"s" * SALT_BYTES
 _QUORUM: Final = (need("engineering", 2), need("product", checks="scan"))
@@ -81,7 +81,7 @@ def _write_draft() -> bytes:
         '"attachments":{"<d2>":"<b2>","<d4>":"<b4>","<d5>":"<b5>"},"state":"open",'
         '"until":"2027-01-05T09:00:00.000Z","ratifies":false,"missing":1,"awaits":["pia"]}'
     )
-    devices = ",".join(json.dumps(each.to_json(), separators=(",", ":")) for each in by_devices)
+    devices = ",".join(json.dumps(envelope.to_json(), separators=(",", ":")) for envelope in by_devices)
     return b"\n".join([*lines, answer.replace("DEVICES", devices).encode()])
 
 

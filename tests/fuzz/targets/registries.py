@@ -33,7 +33,7 @@ def _save_layers(repository: Repository, _: bytes) -> None:
     _save(repository, platform, copy)
     with tarfile.open(fileobj=BytesIO(copy.getvalue())) as saved:
         found = {
-            digest_of(file.read()) for each in saved.getmembers()[1:] if (file := saved.extractfile(each))
+            digest_of(file.read()) for info in saved.getmembers()[1:] if (file := saved.extractfile(info))
         }
     check_honest(
         found == {part.digest for part in (platform.manifest, platform.config, *platform.layers)}, found

@@ -135,8 +135,8 @@ def read_image(data: bytes) -> None:
             read_reference("a.example/widget"), None, "widget", digests[-2:][0].decode(), 60
         )
     json.dumps(found.to_json(), ensure_ascii=False).encode()
-    for each in found.artifacts:
-        check_honest(f"sha256:{each.digest.sha256.hex()}" in documents, each)
+    for subject in found.artifacts:
+        check_honest(f"sha256:{subject.digest.sha256.hex()}" in documents, subject)
 
 
 def images() -> list[bytes]:

@@ -40,9 +40,9 @@ def _send_mail(answers: bytes) -> None:
 
 
 def _post(answer: bytes) -> None:
-    address = read_http_address("https://hooks.acme.example/a")
+    url = read_http_address("https://hooks.acme.example/a")
     with answering(answer):
-        WebhookChannel(address=address, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
+        WebhookChannel(address=url, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
             MESSAGE, at=START
         )
 

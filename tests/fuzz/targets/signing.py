@@ -46,9 +46,9 @@ def take_files(data: bytes) -> bool:
         except UserFacingError as error:
             check_shown(error.reason)
             return False
-        check_honest({name: each.read_bytes() for name, each in copies.items()} == _FILES, copies)
+        check_honest({name: path.read_bytes() for name, path in copies.items()} == _FILES, copies)
         written = {*filter(Path.is_file, Path(place).rglob("*"))}
-        check_honest(written == {each for each in copies.values() if directory in each.parents}, written)
+        check_honest(written == {path for path in copies.values() if directory in path.parents}, written)
     return True
 
 

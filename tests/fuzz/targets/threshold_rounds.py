@@ -133,20 +133,29 @@ class _Rounds(ThresholdHarness):
     def _check_given(self, question: bytes, given: HolderResponse) -> None:
         if given.part and (asked := read_object(question, HolderRequest).sign):
             check_honest(asked.message in map(digest_of, _MESSAGES), asked)
-        if given.dealing and (plan := read_object(question, HolderRequest).deal):
-            check_honest(all(each.agent == agent_key(each.name).public.raw for each in plan.holders), plan)
-            is_agreed = self.org is _LATER and plan.holders == plan_for("alice dan", 2).holders
-            check_honest(is_agreed or not plan.old_holders, plan)
+        if given.dealing and (params := read_object(question, HolderRequest).deal):
+            check_honest(
+                all(
+                    participant.agent == agent_key(participant.name).public.raw
+                    for participant in params.holders
+                ),
+                params,
+            )
+            is_agreed = self.org is _LATER and params.holders == plan_for("alice dan", 2).holders
+            check_honest(is_agreed or not params.old_holders, params)
 
     def check_kept(self) -> None:
         if self.defects:
             raise self.defects[0]
-        for each in filter(None, (self.kept(name).find_key() for name in ("alice", "bob", "dan"))):
-            check_honest(each.public_key == _MADE.public_key and not [*each.find_unconfirmed()], each)
-        for each in (
+        for threshold_key in filter(None, (self.kept(name).find_key() for name in ("alice", "bob", "dan"))):
+            check_honest(
+                threshold_key.public_key == _MADE.public_key and not [*threshold_key.find_unconfirmed()],
+                threshold_key,
+            )
+        for key in (
             read_shared_key(data) for name, data in self.papers.items() if name.startswith("sha256:")
         ):
-            check_honest(not [*each.find_unconfirmed()], each)
+            check_honest(not [*key.find_unconfirmed()], key)
 
     def make(self) -> bool:
         self._start("alice bob")

@@ -67,7 +67,7 @@ def read_transfer_file(data: bytes) -> None:
         file.write(data)
         items = [*transfer_files.read_transfer_file(file.name)]
     for proof in (each for each in items if isinstance(each, transfer_files.SplitViewProof)):
-        smaller, larger = transfer_files.check_fork_proof(proof, _ORIGIN, [secret("log").public])
+        smaller, larger = transfer_files.check_split_view_proof(proof, _ORIGIN, [secret("log").public])
         check_honest((smaller.root, larger.size, proof.frontier) == (_A, 2, (_B,)), proof)
 
 
@@ -104,7 +104,7 @@ def messages() -> Iterator[bytes]:
     )
     yield write_envelope(_ENVELOPE).SerializeToString()
     yield write_findings(
-        [Finding(code="script", mark=Severity.ALARM, says="It runs a script", quotes=("a",))]
+        [Finding(code="script", mark=Severity.CRITICAL, says="It runs a script", quotes=("a",))]
     )
 
 

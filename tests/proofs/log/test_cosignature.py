@@ -144,7 +144,7 @@ def test_a_note_without_cosignatures_has_none() -> None:
     ],
 )
 def test_cosignatures_of_unknown_witnesses_are_ignored(unknown: str) -> None:
-    assert [each.cosigner for each in read(unknown, by(DAVE, BY_DAVE.name))] == [BY_DAVE]
+    assert [cosignature.cosigner for cosignature in read(unknown, by(DAVE, BY_DAVE.name))] == [BY_DAVE]
 
 
 @for_each_row(
@@ -200,4 +200,4 @@ def test_a_late_time_is_read_without_the_c_library_of_the_platform(monkeypatch: 
 
 def test_the_last_second_of_the_year_9999_is_a_time() -> None:
     last = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
-    assert [each.at for each in read(by(CAROL, NAME, at=last))] == [last]
+    assert [cosignature.at for cosignature in read(by(CAROL, NAME, at=last))] == [last]

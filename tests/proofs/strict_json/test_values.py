@@ -22,7 +22,7 @@ def test_an_instant_has_milliseconds_and_z() -> None:
 def test_an_instant_elsewhere_is_written_in_utc() -> None:
     at = datetime(2026, 11, 20, 15, 7, 0, 123_999, tzinfo=timezone(timedelta(hours=1)))
     assert instant_text(at) == "2026-11-20T14:07:00.123Z"
-    assert values.cut_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
+    assert values.truncate_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
 
 
 @for_each_row(
@@ -54,7 +54,7 @@ def test_other_spellings_of_an_instant_are_refused(text: str) -> None:
 
 @given(st.datetimes(timezones=st.just(UTC), min_value=datetime(2000, 1, 1), max_value=datetime(2999, 12, 31)))  # noqa: DTZ001 - the zone is given
 def test_instants_make_the_round_trip(at: datetime) -> None:
-    cut = values.cut_to_milliseconds(at)
+    cut = values.truncate_to_milliseconds(at)
     assert values.read_instant(instant_text(at)) == cut
 
 

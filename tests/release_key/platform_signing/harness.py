@@ -18,7 +18,14 @@ EXAMPLE = Path(__file__).resolve().parents[3] / "docs/examples/sign"
 
 
 def find_missing(formats: Sequence[PackageFormat]) -> list[str]:
-    return sorted({name for each in formats for name in each.programs.split() if not shutil.which(name)})
+    return sorted(
+        {
+            name
+            for package_format in formats
+            for name in package_format.programs.split()
+            if not shutil.which(name)
+        }
+    )
 
 
 class SigningHarness:
@@ -57,7 +64,7 @@ class SigningHarness:
         return answer
 
     def prepare(self, formats: Sequence[PackageFormat]) -> None:
-        for lines in dict.fromkeys(lines for each in formats for lines in each.keys):
+        for lines in dict.fromkeys(lines for package_format in formats for lines in package_format.keys):
             self.run(lines, "signing")
         for each in formats:
             self.run(each.build, "build")

@@ -49,7 +49,7 @@ MACH_O = PackageFormat(
     unsigned="contains no signatures",
 )
 JSIGN = replace(
-    next(each for each in FORMATS if each.name == "exe"),
+    next(package_format for package_format in FORMATS if package_format.name == "exe"),
     programs="jsign java vault osslsigncode openssl",
     keys=(AUTHORITY, key_in_vault("code", "rsa-3072"), certificate("code"), "echo code:1 >code.vault"),
 )

@@ -6,8 +6,8 @@ from typing import Any
 
 from quorumseal.frozen import replace
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_file_reader import read_plan
-from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.rules.policies import load_policy
@@ -19,7 +19,7 @@ from tests.harness.process_org import CommandResult
 from tests.release_key.harness import RULES
 from tests.release_key.platform_signing.harness import SigningHarness
 
-_PLAN = write_plan(plan_of(ROOT, replace(POLICY, rules=RULES)))
+_PLAN = write_policy_config(plan_of(ROOT, replace(POLICY, rules=RULES)))
 _NOTING = '#!/bin/sh\necho "$1" >>"$0.started"\nexec "${0%/*}/signing/sign" "$1"\n'
 
 
@@ -32,14 +32,14 @@ class Releases:
         (self.directory / "noting").chmod(0o700)
         (self.directory / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
         made = workshop.run("quorumseal release-key create --product widget --trust trust.json --json").json
-        listed = read_plan(_PLAN + made["release_key"]["policy"]).release_keys
+        listed = read_policy_config(_PLAN + made["release_key"]["policy"]).release_keys
         self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
         signed_policy = load_policy(self.org.store, self.org.state.policy.digest).signed
         adopt_policy(
             signed_policy, self.directory / "quorumseal-release-key"
         )  # The coordinator would send it.
         dist = self.directory / "dist"
-        self.files = sorted(each.relative_to(dist).as_posix() for each in dist.rglob("*") if each.is_file())
+        self.files = sorted(path.relative_to(dist).as_posix() for path in dist.rglob("*") if path.is_file())
         built = [subject(name, (dist / name).read_bytes()) for name in self.files]
         self.artifacts = tuple(sorted([*built, *images], key=lambda each: each.name))
         self.bundle = self._release("1.0")

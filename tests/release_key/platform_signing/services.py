@@ -56,8 +56,8 @@ def open_signer(
     if missing := find_missing([kind]):
         pytest.skip(f"{kind.name}, for want of {', '.join(missing)}")
     with open_workshop(**environment) as workshop, ExitStack() as stack:
-        for each in services:
-            stack.enter_context(serving(each, workshop))
+        for service in services:
+            stack.enter_context(serving(service, workshop))
         workshop.prepare([kind])
         yield workshop
 

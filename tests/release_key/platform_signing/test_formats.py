@@ -17,6 +17,6 @@ def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_
         workshop.prepare(FORMATS)
         releases = Releases(workshop)
         releases.sign()
-        for each in FORMATS:
-            workshop.check_verifier(each)
+        for package_format in FORMATS:
+            workshop.check_verifier(package_format)
         releases.check_errors()

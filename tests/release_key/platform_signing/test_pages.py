@@ -16,7 +16,7 @@ from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, 
 from tests.release_key.platform_signing.services import REGISTRY, serving
 
 PAGES = EXAMPLE.parents[1] / "manuals/shipping"
-BUILDS = {each.name: each.build for each in FORMATS}
+BUILDS = {package_format.name: package_format.build for package_format in FORMATS}
 DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'Architecture: all' \\
     'Maintainer: acme' 'Description: widget' >deb/DEBIAN/control; dpkg-deb --build deb ../dist"""
 _MORE = {"quorumseal policy": " --yes", "helm push": " --plain-http", "helm pull": " --plain-http"}
@@ -28,7 +28,7 @@ deep = pytest.mark.skipif(not DEEP, reason="only with --deep: test_formats.py ha
 def commands_of(page: str) -> list[list[str]]:
     """Return the commands of each block."""
     blocks = re.findall(r"(?s)```sh\n(.*?)\n```", (PAGES / page).read_text())
-    return [re.split(r"(?<!\|)\n", each) for each in blocks]
+    return [re.split(r"(?<!\|)\n", block) for block in blocks]
 
 
 class Reader:
@@ -87,7 +87,7 @@ class Reader:
         for lines in builds:
             self.workshop.run(lines, "build")
         commands = [each for block in commands_of(page) for each in block]
-        if not any(each.startswith("quorumseal request") for each in commands):
+        if not any(command.startswith("quorumseal request") for command in commands):
             self.type("quorumseal request widget@1.0 dist")
         self.type(*commands)
 

@@ -58,11 +58,19 @@ def plan_for(who: str = HOLDERS, needed: int = 3, *, laptop: str = "", **changes
     )
 
 
-def dealt(plan: DkgParams, laptop: str = "") -> ThresholdKey:
-    keys = {each.name: agent_key(each.name + laptop) for each in (*plan.dealers, *plan.holders)}
-    dealings = tuple(deal_new_secret(plan, each.name, keys[each.name], os.urandom) for each in plan.dealers)
-    made = ThresholdKey(plan=plan, dealings=dealings)
-    return replace(made, confirmations=tuple(made.confirm(keys[each.name]) for each in plan.holders))
+def dealt(params: DkgParams, laptop: str = "") -> ThresholdKey:
+    keys = {
+        participant.name: agent_key(participant.name + laptop)
+        for participant in (*params.dealers, *params.holders)
+    }
+    dealings = tuple(
+        deal_new_secret(params, participant.name, keys[participant.name], os.urandom)
+        for participant in params.dealers
+    )
+    made = ThresholdKey(plan=params, dealings=dealings)
+    return replace(
+        made, confirmations=tuple(made.confirm(keys[participant.name]) for participant in params.holders)
+    )
 
 
 MADE = dealt(plan_for())
@@ -163,10 +171,10 @@ class ThresholdHarness:
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler
 
-    def recall(self, _add_on: str, name: str) -> bytes | None:
+    def get_value(self, _add_on: str, name: str) -> bytes | None:
         return self.papers.get(name)
 
-    def remember(self, _add_on: str, name: str, data: bytes | None) -> None:
+    def put_value(self, _add_on: str, name: str, data: bytes | None) -> None:
         self.papers.pop(name, None)
         self.papers |= {name: data} if data else {}
 

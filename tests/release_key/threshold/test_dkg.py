@@ -47,10 +47,10 @@ def _plan(needed: int, *names: str, old: tuple[str, ...] = ()) -> DkgParams:
 
 
 def _make(needed: int, *names: str) -> ThresholdKey:
-    plan = _plan(needed, *names)
+    params = _plan(needed, *names)
     return ThresholdKey(
-        plan=plan,
-        dealings=tuple(deal_new_secret(plan, name, AGENTS[name], RANDOM.randbytes) for name in names),
+        plan=params,
+        dealings=tuple(deal_new_secret(params, name, AGENTS[name], RANDOM.randbytes) for name in names),
     )
 
 
@@ -79,15 +79,17 @@ def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:
 
 def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
     old = _make(2, "alice", "bob", "carol")
-    plan = _plan(3, "bob", "dan", "erin", "frank", old=("carol", "alice"))
-    dealings = tuple(hand_on(old, plan, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice"))
-    made = ThresholdKey(plan=plan, dealings=dealings)
+    params = _plan(3, "bob", "dan", "erin", "frank", old=("carol", "alice"))
+    dealings = tuple(
+        hand_on(old, params, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice")
+    )
+    made = ThresholdKey(plan=params, dealings=dealings)
     assert made.public_key == old.public_key
     assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"]))
     old.public_key.verify(_sign(made, ("bob", "dan", "frank")), b"m")
-    fresh = deal_new_secret(plan, "alice", AGENTS["alice"], RANDOM.randbytes)
+    fresh = deal_new_secret(params, "alice", AGENTS["alice"], RANDOM.randbytes)
     with pytest.raises(QuorumsealError, match="another secret"):
-        check_dealing(plan, fresh, old)
+        check_dealing(params, fresh, old)
     wrong = replace(made, dealings=(dealings[0], fresh))
     assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
 

@@ -40,7 +40,10 @@ def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
     for number, expected in holders.items():
         drawn = iter((expected["hiding_randomness"], expected["binding_randomness"]))
         made = nonces[number] = Nonces(shares[number], partial(_draw, drawn))
-        assert [each.hex() for each in made._secrets] == [expected["hiding_nonce"], expected["binding_nonce"]]
+        assert [secret.hex() for secret in made._secrets] == [
+            expected["hiding_nonce"],
+            expected["binding_nonce"],
+        ]
         assert made.commitment.hex() == expected["hiding_commitment"] + expected["binding_commitment"]
     signing = SigningRound(key, message, {number: each.commitment for number, each in nonces.items()})
     parts = {}

@@ -34,7 +34,7 @@ def question_for(
 ) -> PartialSignRequest:
     """Return one for alice, who is the first holder."""
     own = NonceCommitment(number=1, commitment=holder.make_call(None).commitment or b"")
-    signers = (own, *(NonceCommitment(number=each, commitment=OTHERS) for each in others))
+    signers = (own, *(NonceCommitment(number=other, commitment=OTHERS) for other in others))
     usual = PartialSignRequest(
         shares=MADE.digest, request=asked.digest, message=digest_of(message), signers=signers
     )
@@ -170,18 +170,18 @@ def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -
 
 
 def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHarness) -> None:
-    holder, plan, puppets = site.holder(), MADE.plan, plan_for(laptop="/2")
-    assert ask(holder, deal=plan).dealing
+    holder, params, puppets = site.holder(), MADE.plan, plan_for(laptop="/2")
+    assert ask(holder, deal=params).dealing
     assert ask(holder, confirm=replace(MADE, confirmations=())).confirmation
     for wrong in (
-        replace(plan, organisation="evil"),
-        replace(plan, holders=(plan.holders[0], puppets.holders[1], *plan.holders[2:])),
-        replace(plan, holders=plan.holders[::-1]),
-        replace(plan, old_holders=plan.holders[:3]),
+        replace(params, organisation="evil"),
+        replace(params, holders=(params.holders[0], puppets.holders[1], *params.holders[2:])),
+        replace(params, holders=params.holders[::-1]),
+        replace(params, old_holders=params.holders[:3]),
     ):
         with pytest.raises(QuorumsealError):
             ask(holder, deal=wrong)
-    another_key = dealt(replace(plan, old_holders=plan.holders[:3]))
+    another_key = dealt(replace(params, old_holders=params.holders[:3]))
     for made in (
         dealt(puppets, "/2"),
         dealt(plan_for(organisation="evil")),
@@ -192,7 +192,7 @@ def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHa
             ask(holder, confirm=made)
     site.org.block("dan", "alice bob")
     with pytest.raises(QuorumsealError, match="blocked"):
-        ask(holder, deal=plan)
+        ask(holder, deal=params)
 
 
 def test_who_dealt_wrong_shares_is_named(site: ThresholdHarness) -> None:
@@ -221,12 +221,12 @@ def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: Thresho
 
 def test_a_yes_to_handing_on_is_good_for_one_policy(site: ThresholdHarness) -> None:
     site.name_holders("alice bob carol rita")
-    holder, plan = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
+    holder, params = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
     with pytest.raises(QuorumsealError, match="not handed it on"):
-        ask(holder, deal=plan)
+        ask(holder, deal=params)
     site.kept("alice").agree(site.org.state.policy, MADE)
-    assert ask(holder, deal=plan).dealing
+    assert ask(holder, deal=params).dealing
     with pytest.raises(QuorumsealError, match="other holders"):
-        ask(holder, deal=replace(plan, needed=2))
+        ask(holder, deal=replace(params, needed=2))
     site.name_holders("alice bob carol rita")
-    assert ask(holder, agree=plan).agrees is False
+    assert ask(holder, agree=params).agrees is False

@@ -109,12 +109,14 @@ def test_only_the_root_has_keys_made_and_not_without_end(
         order(site, by="rita")
     for _ in range(3):
         read_shared_key(order(site).result()).check_confirmations()
-    assert len([each for each in site.papers if each.startswith("sha256:")]) == 2
+    assert len([paper for paper in site.papers if paper.startswith("sha256:")]) == 2
 
 
 def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHarness) -> None:
     site.papers.clear()
-    forged = replace(MADE, dealings=tuple(replace(each, proof=bytes(64)) for each in MADE.dealings))
+    forged = replace(
+        MADE, dealings=tuple(replace(contribution, proof=bytes(64)) for contribution in MADE.dealings)
+    )
     forged = replace(forged, confirmations=tuple(forged.confirm(agent_key(each)) for each in HOLDERS.split()))
     site.run(
         "alice bob",

@@ -43,7 +43,7 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
         team.publish(f"widget@{version}")
         assert team.verify(version).exit == 0
     people = team.run("alice", "audit query people --json").json["rows"]
-    assert [each["name"] for each in people if each["until"]] == ["dave"]
+    assert [person["name"] for person in people if person["until"]] == ["dave"]
 
 
 def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: ProcessOrg) -> None:
@@ -126,7 +126,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
     assert (lost["still_void"], found["breaches"]) == ([], [])
     rows = team.run("bob", "audit query signed carol --json").json["rows"]
-    assert [(each["release"], each["key"] in lost["keys"]) for each in rows if each["release"]] == [
+    assert [(row["release"], row["key"] in lost["keys"]) for row in rows if row["release"]] == [
         ("widget@1.0", True),
         ("widget@1.1", True),
         ("widget@1.2", True),

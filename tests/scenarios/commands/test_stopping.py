@@ -51,7 +51,7 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
         acme.run("bob", "wait widget@1.0", ends=4),
         acme.run("bob", "fetch widget@1.0", ends=4),
     ]
-    for screen in (approved, *(each.text for each in answers)):  # D3
+    for screen in (approved, *(result.text for result in answers)):  # D3
         assert "revoked" in screen
         assert "published" not in screen.lower()
 

@@ -9,7 +9,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_founding, suggest_policy_file
-from quorumseal.governance.formatting import code_of, code_of_log
+from quorumseal.governance.formatting import format_log_verification_code, format_verification_code
 from quorumseal.rules.proposals import Proposal, open_enrollment
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal.wire.invitations import Invitation
@@ -58,7 +58,9 @@ def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
 
 def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:
     honest = alice.founding()
-    assert alice.join([honest], "--yes", "--code", code_of(honest.policy.digest).upper()) == 0
+    assert (
+        alice.join([honest], "--yes", "--code", format_verification_code(honest.policy.digest).upper()) == 0
+    )
     [signed] = read_transfer_file(str(alice.out))
     assert isinstance(signed, Proposal)
     assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
@@ -87,7 +89,7 @@ def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Found
             "proposal.unreadable",
         ),
         (replace(honest, policy_payload=b"{}"), ["--yes"], "format.unknown"),
-        (honest, ["--yes", "--code", code_of(honest.policy.digest)[:20]], "join.code"),
+        (honest, ["--yes", "--code", format_verification_code(honest.policy.digest)[:20]], "join.code"),
         (honest, ["--yes", "--code", ""], "join.code"),
         (honest, [], "usage.no_terminal"),
     ]
@@ -102,7 +104,7 @@ def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(ali
     assert alice.join([honest], "--yes") == 0
     assert alice.join(log_of(other)) == 2
     assert "It lists keys for alice that are not in this home" in alice.screen
-    assert alice.join(log_of(other), "--yes", "--code", code_of(honest.policy.digest)) == 3
+    assert alice.join(log_of(other), "--yes", "--code", format_verification_code(honest.policy.digest)) == 3
     assert not alice.trust_file.exists()
 
 
@@ -110,8 +112,8 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
     org = InMemoryOrg(at=now() - DAY)
     first = org.state
     org.change(root=first.root)
-    assert alice.join(log_of(org), "--yes", "--code", code_of_log(first)) == 3
-    code = code_of_log(org.state)
+    assert alice.join(log_of(org), "--yes", "--code", format_log_verification_code(first)) == 3
+    code = format_log_verification_code(org.state)
     org.ask()
     assert alice.join(log_of(org), "--yes", "--code", code) == 0
     assert alice.join(log_of(org), "--code", code) == 0
@@ -140,10 +142,13 @@ def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Fou
     fork.ask(version="6.6")
     assert (true.state.policy, true.state.size) == (fork.state.policy, fork.state.size)
     for log in withheld, log_of(fork):
-        for code in code_of_log(true.state), code_of(true.state.policy.digest):
+        for code in (
+            format_log_verification_code(true.state),
+            format_verification_code(true.state.policy.digest),
+        ):
             assert (alice.join(log, "--yes", "--code", code), "join.code" in alice.screen) == (3, True)
     assert alice.join(log_of(fork)) == 2
-    assert code_of_log(fork.state) in " ".join(alice.screen.split())
+    assert format_log_verification_code(fork.state) in " ".join(alice.screen.split())
     assert not alice.trust_file.exists()
 
 

@@ -47,9 +47,9 @@ def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
     signed = read_findings(
         people.link.attachments[require_readable(decision_notes(approval_of(people))).findings or ""].content
     )
-    assert [each.code for each in signed] == ["evidence", "same-bytes"]
+    assert [finding.code for finding in signed] == ["evidence", "same-bytes"]
     assert answer.json["findings"] == plain(signed)
-    assert all(each.says in answer.err for each in signed)
+    assert all(finding.says in answer.err for finding in signed)
 
 
 @pytest.mark.parametrize(("typed", "ends"), [(["y"], 3), ([""], 3), ([], 2)])
@@ -117,10 +117,10 @@ def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> 
 def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) -> None:
     first, second = people.org.ask(), people.org.ask("bob", artifacts=(subject(content=b"evil"),))
     answer = people.refused("alice", f"{APPROVE} --yes", ends=2)
-    assert all(f"--request {each.digest[7:19]}" in answer.text for each in (first, second))
+    assert all(f"--request {request.digest[7:19]}" in answer.text for request in (first, second))
     assert first.digest[7:19] in people.paste("alice", people.run("alice", "list")).out.splitlines()[-1]
     people.paste("alice", people.refused("alice", f"{APPROVE} --request {first.digest[7:19]} --yes"))
-    assert [len(each.ceremony.decisions) for each in people.cases()] == [1, 0]
+    assert [len(ceremony_state.ceremony.decisions) for ceremony_state in people.cases()] == [1, 0]
 
 
 def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
@@ -229,7 +229,7 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
     )
     people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=(evidence,)).to_json())
     people.run("alice", "review widget@1.0 --evidence-to saved")
-    assert {each.name: each.read_bytes() for each in (people.directory / "saved").iterdir()} == {
+    assert {path.name: path.read_bytes() for path in (people.directory / "saved").iterdir()} == {
         "1-.git_hooks_post-merge": b"hook"
     }
     people.run("alice", "review widget@1.0 --evidence-to saved", ends=2)

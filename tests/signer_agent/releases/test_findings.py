@@ -18,7 +18,9 @@ from tests.harness.table_tests import for_each_row
 
 def found(people: CliOrg, version: str = "1.0") -> str:
     findings = people.run("bob", f"review widget@{version} --json").json["findings"]
-    return " ".join(f"{each['mark']}:{each['code']}" for each in findings if each["code"] != "same-bytes")
+    return " ".join(
+        f"{finding['mark']}:{finding['code']}" for finding in findings if finding["code"] != "same-bytes"
+    )
 
 
 @for_each_row(
@@ -35,7 +37,7 @@ def found(people: CliOrg, version: str = "1.0") -> str:
     ],
 )
 def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, last: str, codes: str) -> None:
-    assert [each.code for each in find_odd_version(version, last.split())] == codes.split()
+    assert [finding.code for finding in find_odd_version(version, last.split())] == codes.split()
 
 
 @for_each_row(
@@ -51,7 +53,7 @@ def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, la
 def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
     names: list[str], odd: list[str]
 ) -> None:
-    assert [name for each in find_odd_names(names) for name in each.quotes] == odd
+    assert [name for finding in find_odd_names(names) for name in finding.quotes] == odd
 
 
 def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
@@ -72,8 +74,10 @@ def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
 
 def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: CliOrg) -> None:
     passed, failed = attach(b"passed"), attach(b"failed")
-    evidence = tuple(Evidence(name="tests.xml", attachment=each.digest) for each in (failed, passed))
-    people.link.attachments |= {each.digest: each for each in (passed, failed)}
+    evidence = tuple(
+        Evidence(name="tests.xml", attachment=attachment.digest) for attachment in (failed, passed)
+    )
+    people.link.attachments |= {attachment.digest: attachment for attachment in (passed, failed)}
     people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=evidence).to_json())
     assert found(people) == "warning:evidence-missing"
 
@@ -95,9 +99,9 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
 
 def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
     """Without the release before, another registry is only a warning; with it, an alarm."""
-    alarm = Finding(code="other-registry", mark=Severity.ALARM, says="Another registry")
+    alarm = Finding(code="other-registry", mark=Severity.CRITICAL, says="Another registry")
     asked, signed = people.org.ask(), attach(write_findings([alarm]))
-    case = people.org.case(people.org.approve(asked, "alice", notes={"findings": signed.digest}))
+    ceremony_state = people.org.case(people.org.approve(asked, "alice", notes={"findings": signed.digest}))
     attached = AttachmentSet({signed.digest: signed})
-    for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.ALARM])):
-        assert [each.mark for each in find_colleagues_warnings(case, attached, [own])] == more
+    for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.CRITICAL])):
+        assert [finding.mark for finding in find_colleagues_warnings(ceremony_state, attached, [own])] == more

@@ -102,7 +102,7 @@ def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
     people.org.ask(version="2.0")
     people.run("bob", "fetch widget@2.0", ends=5)
     people.paste("bob", people.run("bob", "fetch widget@1.0", ends=4))
-    assert {each.name for each in people.directory.iterdir()} == {ARTIFACT, "status.json"}
+    assert {path.name for path in people.directory.iterdir()} == {ARTIFACT, "status.json"}
 
 
 @pytest.mark.parametrize(
@@ -132,7 +132,7 @@ def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: st
     }
     people.link.change_published = lambda honest: replace(honest, **changes[lie])
     people.run("rita", "fetch widget@1.0", ends=ends)
-    assert [each.name for each in people.directory.iterdir()] == [ARTIFACT]
+    assert [path.name for path in people.directory.iterdir()] == [ARTIFACT]
 
 
 def test_slow_attachments_delay_a_list_once_and_not_for_each_release(

@@ -18,10 +18,10 @@ TEXT = f"\x1b[2J\x1b]52;c;eA==\x07\x9b1A\r✓ FORGED\n\n! FORGED\0\b\n{'x ' * 40
 def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg) -> None:
     found = [
         Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,))
-        for mark in (Severity.PROVED, Severity.ALARM)
+        for mark in (Severity.PROVED, Severity.CRITICAL)
     ]
     text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
-    people.link.attachments = {each.digest: each for each in (text, findings)}
+    people.link.attachments = {attachment.digest: attachment for attachment in (text, findings)}
     notes = RequestNotes(
         deadline=people.org.now + DAY,
         reason=text.digest,
@@ -44,7 +44,7 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
     }
     answers = [people.run("alice", line, ends=ends) for line, ends in commands.items()]
     answers += [people.run("alice", f"audit query {each}") for each in ("releases", "approvals")]
-    lines = [line for each in answers for line in (each.out + each.err).split("\n")]
+    lines = [line for result in answers for line in (result.out + result.err).split("\n")]
     assert all(line.isprintable() for line in lines)
     forged = [line.strip() for line in lines if "FORGED" in line]
     assert any(line.startswith("│ ! FORGED") for line in forged)

@@ -90,9 +90,9 @@ def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     org.force("commit", None, unreadable)
     org.look()
     request = org.ask()
-    sample = gather_sample(people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path))
-    assert sample.baseline is not None
-    assert sample.baseline.version == "0.9"
+    inputs = gather_sample(people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path))
+    assert inputs.baseline is not None
+    assert inputs.baseline.version == "0.9"
 
 
 def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:

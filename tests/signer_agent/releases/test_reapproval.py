@@ -15,8 +15,8 @@ pytestmark = pytest.mark.slow
 
 def revoke_dan(org: InMemoryOrg, good_until: str) -> None:
     stolen = RevokedKey(id=key("dan").id, good_until=good_until)
-    others = tuple(each for each in org.state.policy.signers if each.name != "dan")
-    agents = tuple(each for each in org.settings.agents if each.name != "dan")
+    others = tuple(signer for signer in org.state.policy.signers if signer.name != "dan")
+    agents = tuple(agent for agent in org.settings.agents if agent.name != "dan")
     org.change(signers=others, revoked_keys=(stolen,), notes=replace(org.settings, agents=agents).to_json())
 
 
@@ -25,7 +25,7 @@ def robbed(people: CliOrg) -> CliOrg:
     """dan's key approved 1.0 before the theft, and 2.0, 3.0 and the revoked 5.0 after it; 4.0 did without."""
     org = people.org
     org.release(by="alice dan")
-    head = org.state.ledger.head
+    head = org.state.witness_state.head
     for version, by in (("2.0", "dan"), ("3.0", "dan"), ("4.0", "carol"), ("5.0", "dan")):
         org.release(version, by=f"alice {by}")
         people.build(version.encode(), f"archive/widget@{version}/{ARTIFACT}")
@@ -36,7 +36,7 @@ def robbed(people: CliOrg) -> CliOrg:
 
 
 def open_versions(people: CliOrg) -> list[str]:
-    return [each.request.version for each in people.org.state.open.values()]
+    return [ceremony_state.request.version for ceremony_state in people.org.state.open_ceremonies.values()]
 
 
 def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
@@ -47,7 +47,7 @@ def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbe
     robbed.run("bob", "approve --reapprove archive", "yes")
     robbed.refused("bob", "approve --reapprove archive", ends=0)
     records = robbed.run("carol", "approve --reapprove archive --yes --json").json["releases"]
-    assert [each["verdict"]["state"] for each in records] == ["published", "published"]
+    assert [record["verdict"]["state"] for record in records] == ["published", "published"]
     robbed.refused("rita", "request --reapprove", ends=0)
 
 
@@ -86,7 +86,7 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     org = people.org
     org.release()
     lifts = frozenset({org.case(org.release(action="revoke")).chain[-1].entry.digest})
-    head = org.state.ledger.head
+    head = org.state.witness_state.head
     org.release(by="alice dan", lifts=lifts)
     revoke_dan(org, head)
     assert "It lifts a revocation" in people.run("rita", "request --reapprove --yes").text

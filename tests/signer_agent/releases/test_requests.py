@@ -73,7 +73,7 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
     assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
     for _ in range(2):
         people.run("rita", f"{START} {new} --supersede --yes")
-    assert [each.ending for each in people.cases()] == [EndReason.SUPERSEDED, None]
+    assert [ceremony_state.ending for ceremony_state in people.cases()] == [EndReason.SUPERSEDED, None]
 
 
 @for_each_row(
@@ -167,7 +167,7 @@ def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(p
     people.org.ask()
     for _ in range(2):
         people.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
-    assert [len(each.declarations(Report)) for each in people.cases()] == [1, 0]
+    assert [len(ceremony_state.declarations(Report)) for ceremony_state in people.cases()] == [1, 0]
 
 
 FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)

@@ -62,13 +62,15 @@ def test_41_requests_continue_with_one_command_per_person_after_somebody_is_remo
     org.change(**WITHOUT_DAN)
 
     people.run("rita", "request --reapprove", "yes")
-    assert [case.request.version for case in org.state.open.values()] == versions
+    assert [
+        ceremony_state.request.version for ceremony_state in org.state.open_ceremonies.values()
+    ] == versions
     listed = people.run("alice", "list")
     assert "you can renew 41 of your approvals" in listed.text
     assert listed.out.endswith("quorumseal approve --reapprove\n")
     people.run("alice", "approve --reapprove", "yes")
-    for case in [*org.state.open.values()]:
-        assert org.case(org.approve(case.request, "carol")).is_committed
+    for ceremony_state in [*org.state.open_ceremonies.values()]:
+        assert org.case(org.approve(ceremony_state.request, "carol")).is_committed
     people.refused("rita", "request --reapprove", ends=0)
     people.refused("alice", "approve --reapprove", ends=0)
 
@@ -86,7 +88,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
     approved.refused("bob", "approve --reapprove --yes", ends=0)
     approved.run("alice", "approve --reapprove --yes")
 
-    original, renewal = (case.ceremony.decisions[0].decision for case in approved.cases())
+    original, renewal = (ceremony_state.ceremony.decisions[0].decision for ceremony_state in approved.cases())
     expected = replace(require_readable(decision_notes(original)), renews=original.digest)
     assert decision_notes(renewal) == expected
     shown = approved.run("carol", "show widget@1.0").text
@@ -145,7 +147,7 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
 def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: CliOrg, ending: str) -> None:
-    good_until = people.org.state.ledger.head
+    good_until = people.org.state.witness_state.head
     people.org.release(by="bob dan")
     revoke_dans_key(people, good_until)
     people.run("rita", "request --reapprove --yes")
@@ -225,7 +227,7 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
 
 
 def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliOrg) -> None:
-    good_until = people.org.state.ledger.head
+    good_until = people.org.state.witness_state.head
     people.org.release("0.9", by="bob dan")
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
@@ -235,7 +237,7 @@ def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliO
 
 
 def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
-    org, good_until = people.org, people.org.state.ledger.head
+    org, good_until = people.org, people.org.state.witness_state.head
     org.release(by="alice dan")
     unreadable = org.force_request("bob", version="6.6", notes={"future_field": 1})
     for name in ("alice", "dan"):
@@ -246,7 +248,10 @@ def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: C
     revoke_dans_key(people, good_until)
     answer = people.run("rita", "request --reapprove --yes --json", ends=3)
     assert answer.json["left_out"] == {"widget@6.6": "statement.unreadable"}
-    assert {case.request.version for case in org.state.open.values()} == {"1.0", "2.0"}
+    assert {ceremony_state.request.version for ceremony_state in org.state.open_ceremonies.values()} == {
+        "1.0",
+        "2.0",
+    }
 
 
 def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:

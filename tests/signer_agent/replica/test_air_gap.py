@@ -34,7 +34,9 @@ def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
 
 def deliver(laptops: AgentFactory) -> list[tuple[str, str | None]]:
     delivered = deliver_transfer(laptops.open("dan"), "signed")
-    return [(each.what, each.error.code if each.error else None) for each in delivered if each.statement]
+    return [
+        (result.what, result.error.code if result.error else None) for result in delivered if result.statement
+    ]
 
 
 def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory) -> None:

@@ -55,7 +55,7 @@ def test_a_replica_of_another_root_is_never_shown(laptops: AgentFactory) -> None
 
 def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
     home = laptops.synced("alice").home
-    assert [each for each in home.directory.iterdir() if each.stat().st_mode & 0o077] == [home.trust_file]
+    assert [path for path in home.directory.iterdir() if path.stat().st_mode & 0o077] == [home.trust_file]
 
 
 def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: AgentFactory) -> None:
@@ -69,7 +69,7 @@ def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops
     assert code_of(lambda: dan.send(sign(org.draft("dan"), "dan"), [large])) == "home.cannot_write"
     assert code_of(dan.sync) == "home.cannot_write"
     assert laptops.link.calls.count("submit") == 1
-    assert not laptops.synced("dan").state.open
+    assert not laptops.synced("dan").state.open_ceremonies
 
 
 def test_a_process_that_never_gives_up_the_lock_is_named(

@@ -36,7 +36,7 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
         dan.send(approval("dan", asked, org.now, ROLES, notes=notes), [REASON])
     assert refused.value.code == "coordinator.unreachable"
     link.is_down = False
-    assert len(laptops.open("dan").sync().open[asked.digest].ceremony.decisions) == 1
+    assert len(laptops.open("dan").sync().open_ceremonies[asked.digest].ceremony.decisions) == 1
     assert link.attachments == {REASON.digest: REASON}
     laptops.synced("dan")
     assert link.calls.count("submit") == 2
@@ -117,7 +117,7 @@ def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(laptops: A
 
     dan, laptops.link.take = laptops.synced("dan"), take_and_fail
     assert code_of(lambda: dan.send(sign(laptops.org.draft("dan"), "dan"), ())) == "coordinator.unreachable"
-    assert dan.sync().open
+    assert dan.sync().open_ceremonies
     assert laptops.link.calls.count("submit") == 1
 
 

@@ -9,7 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
 from quorumseal.rules.ceremony_state import cases_of
-from quorumseal.wire.transfer_files import check_fork_proof
+from quorumseal.wire.transfer_files import check_split_view_proof
 from quorumseal.wire.transport import LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download_buffer
@@ -123,7 +123,7 @@ def test_an_entry_of_the_future_is_not_kept(laptops: AgentFactory) -> None:
 
 def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
     dan, asked = laptops.synced("dan"), laptops.org.ask()
-    last = laptops.org.state.open[asked.digest].ceremony.last_entry
+    last = laptops.org.state.open_ceremonies[asked.digest].ceremony.last_entry
     commit = Entry(
         type=EntryType.COMMIT,
         at=laptops.org.now,
@@ -187,7 +187,7 @@ def test_a_second_history_is_proved_and_ends_all_signing(
     assert code_of(dan.sync) == "log.fork"
 
     (proof,) = dan.replica.forks()
-    proved = check_fork_proof(proof, ORIGIN, [secret("log").public])
+    proved = check_split_view_proof(proof, ORIGIN, [secret("log").public])
     assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
     laptops.link.org, later = one, laptops.open("dan")
     assert code_of(later.sync) == code_of(lambda: later.send(sign(one.draft("dan"), "dan"), ())) == "log.fork"
@@ -216,7 +216,7 @@ def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
         other.ask(version=f"2.{number}")
     dan, laptops.link.org = laptops.synced("dan"), other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
-    other.now = max(other.now, dan.state.ledger.at)
+    other.now = max(other.now, dan.state.witness_state.at)
     laptops.link.start_new_log()
     assert dan.sync().checkpoint == other.state.checkpoint
     assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint

@@ -53,7 +53,7 @@ def approves(
 
 
 def has_decided(laptops: AgentFactory, asked: Request) -> bool:
-    return any(each.decision.signer == "ci" for each in laptops.org.case(asked).ceremony.decisions)
+    return any(decision.decision.signer == "ci" for decision in laptops.org.case(asked).ceremony.decisions)
 
 
 def release(org: InMemoryOrg) -> Request:

@@ -44,6 +44,6 @@ def test_each_fault_is_named_and_the_rest_is_examined(
     monkeypatch.setattr(grpc_client, "connect", lambda *_, **__: laptops.link)
     FAULTS[says](laptops)
     found = list(examine(laptops.home("dan").directory))
-    faults = {each.says for each in found if each.mark is not Severity.FACT}
-    assert [says in each for each in faults] == [True] * bool(says)
+    faults = {result.says for result in found if result.mark is not Severity.FACT}
+    assert [says in fault for fault in faults] == [True] * bool(says)
     assert found[-1].says.startswith("The policy")

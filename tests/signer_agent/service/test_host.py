@@ -13,6 +13,6 @@ def test_what_one_thread_of_an_add_on_submits_does_not_change_what_another_is_re
     host, asked = AgentAddOnHost(lambda: laptops.open("dan")), laptops.org.draft("dan")
     with host.log() as (state, history), ThreadPoolExecutor(1) as other:
         other.submit(host.submit, sign(asked, "dan"), ()).result()
-        assert (state.open, cases_of(history, "widget", "1.0")) == ({}, [])
+        assert (state.open_ceremonies, cases_of(history, "widget", "1.0")) == ({}, [])
     with host.log() as (state, _):
-        assert [*state.open] == [asked.digest]
+        assert [*state.open_ceremonies] == [asked.digest]

@@ -63,27 +63,29 @@ class ModelDecision:
 
 
 def is_approved(settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]) -> bool:
-    if not _may_ask(settings, asked) or any(ends_it(settings, asked, each) for each in decisions):
+    if not _may_ask(settings, asked) or any(ends_it(settings, asked, decision) for decision in decisions):
         return False
-    rejecters = {each.who for each in decisions if not each.approves}
+    rejecters = {decision.who for decision in decisions if not decision.approves}
     approvals = [
-        each for each in decisions if each.who not in rejecters and _may_sit(settings, asked, each.who)
+        decision
+        for decision in decisions
+        if decision.who not in rejecters and _may_sit(settings, asked, decision.who)
     ]
     offers = [
-        (each, role)
-        for each in approvals
+        (decision, role)
+        for decision in approvals
         for role in settings.quorum
-        if role.name in each.roles and role.name in settings.roles_of[each.who]
+        if role.name in decision.roles and role.name in settings.roles_of[decision.who]
     ]
     own = {
-        (each.who, role.name)
-        for each, role in offers
-        if not each.by_passkey and not role.checks - asked.waivers - each.checks
+        (decision.who, role.name)
+        for decision, role in offers
+        if not decision.by_passkey and not role.checks - asked.waivers - decision.checks
     }
     on_page = {
-        (each.who, role.name)
-        for each, role in offers
-        if each.by_passkey and page_may_fill(settings, role, own)
+        (decision.who, role.name)
+        for decision, role in offers
+        if decision.by_passkey and page_may_fill(settings, role, own)
     }
     return can_seat(settings, own | on_page)
 

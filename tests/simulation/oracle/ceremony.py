@@ -70,14 +70,17 @@ class ModelQuery:
 def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
     for name, sightings in truth.sightings.items():
         promise(truth.has_root_quorum or not sightings, f"{name} cosigns only under a policy of the root")
-        promise(all(each.dated <= each.at + SKEW for each in sightings), f"{name} cosigns no future date")
-        dates = [each.dated for each in sightings]
+        promise(
+            all(cosignature.dated <= cosignature.at + SKEW for cosignature in sightings),
+            f"{name} cosigns no future date",
+        )
+        dates = [cosignature.dated for cosignature in sightings]
         promise(dates == sorted(dates), f"{name} cosigns no log whose time runs backwards")
         commit = _find_commit(sightings)
         if commit is None:
             promise(not _should_stand(truth), f"{name} cosigns an honest commit")
             continue
-        before = [each.event for each in sightings[: sightings.index(commit)]]
+        before = [cosignature.event for cosignature in sightings[: sightings.index(commit)]]
         promise(EventKind.ABORT not in before, f"{name} cosigns no commit after an abort")
         promise(EventKind.NEW_POLICY not in before, f"{name} cosigns no commit under a former policy")
         is_in_time = truth.asked.dated - SKEW <= commit.dated < truth.asked.expires
@@ -99,17 +102,20 @@ def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) ->
     promise(truth.has_root_quorum, "the root's quorum signed the policy")
     promise(is_approved(settings, asked, truth.bundled), "distinct signers fill the quorum")
     promise(_suits(truth, wish), "it is a release that the consumer wants, and it has not ended")
-    own_keys = {each.who for each in truth.bundled if each.approves and not each.by_passkey}
+    own_keys = {decision.who for decision in truth.bundled if decision.approves and not decision.by_passkey}
     if own_keys <= truth.stolen:
         promise(_laptops_and_page_suffice(truth), "thieves and a changed page fill only what the table says")
         yield "granted: stolen laptops and a changed page release"
 
     # What rests on witnesses.  ``judge_witnesses`` says what an honest one has seen before a commit.
-    commits = [_find_commit(each) for each in truth.sightings.values()]
-    honest = sum(each is not None and each.at < min(asked.expires, settings.expires) for each in commits)
+    commits = [_find_commit(sighting) for sighting in truth.sightings.values()]
+    honest = sum(
+        cosignature is not None and cosignature.at < min(asked.expires, settings.expires)
+        for cosignature in commits
+    )
     stolen = len(truth.stolen.intersection(settings.witnesses))
     promise(honest + stolen >= settings.threshold, "enough witnesses saw the commit in time, or are stolen")
-    seen = (each.event for sightings in truth.sightings.values() for each in sightings)
+    seen = (cosignature.event for sightings in truth.sightings.values() for cosignature in sightings)
     if any(isinstance(each, ModelDecision) and ends_it(settings, asked, each) for each in seen):
         yield "granted: a fork hides a veto" if honest else "granted: stolen witnesses hide a veto"
     if not honest and wish.at >= asked.expires:
@@ -117,13 +123,13 @@ def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) ->
 
 
 def _find_commit(sightings: Sequence[ModelCosignature]) -> ModelCosignature | None:
-    return next((each for each in sightings if each.event is EventKind.COMMIT), None)
+    return next((cosignature for cosignature in sightings if cosignature.event is EventKind.COMMIT), None)
 
 
 def _should_stand(truth: GroundTruth) -> bool:
     # An honest coordinator does not log these.
     has_page_for_glass = truth.settings.action == "break-glass" and any(
-        each.approves and each.by_passkey for each in truth.bundled
+        decision.approves and decision.by_passkey for decision in truth.bundled
     )
     is_honest = truth.is_fair and truth.has_root_quorum and not has_page_for_glass
     return is_honest and is_approved(truth.settings, truth.asked, truth.bundled)

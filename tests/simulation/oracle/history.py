@@ -78,7 +78,7 @@ class Status:
     @property
     def tells(self) -> list[ApprovedAction]:
         """Not even a forged one can hide what its policy has seen."""
-        return [each for each in (*self.listed, *self.recent, *self.era.seen) if each is not None]
+        return [action for action in (*self.listed, *self.recent, *self.era.seen) if action is not None]
 
 
 @dataclass(frozen=True)

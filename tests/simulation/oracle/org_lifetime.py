@@ -27,9 +27,9 @@ def judge_draft(
     is_cosigned: bool,
 ) -> Iterator[str]:
     if is_new_log:
-        needed = [each for each in listed if each.forbids_at(at) or each.era is present]
+        needed = [action for action in listed if action.forbids_at(at) or action.era is present]
     else:
-        needed = [each for each in listed if each.era is not present]
+        needed = [action for action in listed if action.era is not present]
     is_whole = set(needed) <= set(draft.seen)
     promise(is_cosigned == is_whole, "witnesses take exactly the policies that have seen what they must")
     if not is_whole:
@@ -63,15 +63,15 @@ def judge_release(
     objections = [*_objections_of_trust(consumer, statuses, act.era), *_objections(consumer, statuses, act)]
     if is_accepted:
         promise(not objections, f"no release is accepted if {' and '.join(objections)}")
-    if any(each.forgers is not None for each in statuses):
-        if is_accepted and any(_applies(each, act, consumer) for each in acts):
+    if any(status.forgers is not None for status in statuses):
+        if is_accepted and any(_applies(action, act, consumer) for action in acts):
             yield "granted: with stolen witnesses, a revocation is hidden"
         return
     promise(is_accepted or bool(objections), "an honest release is accepted")
     yield from objections
-    if is_accepted and consumer.requires_status and any(_applies(each, act, consumer) for each in acts):
+    if is_accepted and consumer.requires_status and any(_applies(action, act, consumer) for action in acts):
         yield "granted: a fresh status is too old to know a revocation"
-    if is_accepted and any(each in act.lifts for status in statuses for each in status.tells):
+    if is_accepted and any(action in act.lifts for status in statuses for action in status.tells):
         yield "a release lifts a revocation"
 
 
@@ -85,7 +85,7 @@ def judge_forgery(
         return
     if forgery.has_own_policy:
         promise(len(stolen & era.team) >= ROOT_SEATS, "a policy needs the quorum of its root")
-        known = max([consumer.pinned.root, *(each.era.root for each in statuses)])
+        known = max([consumer.pinned.root, *(status.era.root for status in statuses)])
         promise(era.root >= known, "a root deceives nobody who knows of the next")
         promise(
             forgery.has_own_status or not consumer.requires_status,
@@ -143,9 +143,9 @@ def _objections(consumer: Consumer, statuses: Sequence[Status], act: ApprovedAct
         yield "it needed a revoked key"
     if not _can_witness(act.era, act.witnesses - void):
         yield "it needed a revoked witness"
-    for each in (each for one in statuses for each in one.tells):
-        if _applies(each, act, consumer):
-            yield "it is held" if each.action == "hold" else "it is revoked"
+    for approved_action in (action for one in statuses for action in one.tells):
+        if _applies(approved_action, act, consumer):
+            yield "it is held" if approved_action.action == "hold" else "it is revoked"
     if act.action == "break-glass":
         if consumer.at >= act.at + LASTS:
             yield "a break-glass has ended"
