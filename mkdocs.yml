@@ -51,9 +51,9 @@ nav:
       - docs/manuals/shipping/git.md
       - docs/manuals/sigstore.md
   - Govern and audit:
-      - docs/manuals/organisation.md
+      - docs/manuals/organization.md
       - docs/manuals/auditor.md
-      - docs/manuals/pages.md
+      - docs/manuals/dashboard.md
   - Run the server:
       - docs/manuals/operator.md
       - docs/manuals/deploying.md

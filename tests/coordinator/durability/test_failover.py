@@ -233,10 +233,10 @@ def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
 
 
 def test_a_standby_does_not_take_over_on_a_former_primary(
-    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The lock there becomes free when the writer leaves, and the standby is still connected to it."""
-    monkeypatch.setattr("coordinator.storage.writer_session._PROBE_SECONDS", 3600)
+    monkeypatch.setattr("coordinator.storage.writer_lock._PROBE_SECONDS", 3600)
     cluster.replicate_synchronously()
     replicated.release()
     standby = replicated.start(has_mark=False)
