@@ -49,8 +49,9 @@ from coordinator.storage.engines import address_of
 from coordinator.storage.storage import Storage
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import fingerprint, root_text
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
+from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.terminal.formatting import count_text, names_text

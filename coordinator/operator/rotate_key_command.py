@@ -18,9 +18,10 @@ from coordinator.server.settings import (
 )
 from coordinator.storage.storage import Storage
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.governance.formatting import fingerprint, root_text
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import resolve_source
+from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen, print_json

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from quorumseal.errors import BadSignatureError
 from quorumseal.governance.eligible_approvers import rules_for
 from quorumseal.governance.errors import mistake, unsafe
-from quorumseal.governance.formatting import all_of
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
+from quorumseal.policy_text.formatting import all_of
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.policy_settings import (
     AgentKey,

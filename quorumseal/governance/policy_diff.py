@@ -12,12 +12,18 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.drafts import ROOT_ROLE
-from quorumseal.governance.formatting import (
+from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_share_holders import find_new_agents, holders_text
+from quorumseal.governance.policy_config import EVERYONE, witness_owner
+from quorumseal.governance.policy_context import Owners
+from quorumseal.kernel.policy import Action, Policy, Root, Rule
+from quorumseal.kernel.quorum import RoleRequirement
+from quorumseal.kernel.signers import Key, Signer, SignerList
+from quorumseal.policy_text.formatting import (
     account_text,
     all_of,
     calendar_text,
     expiry_text,
-    fingerprint,
     former_key_text,
     job_text,
     key_text,
@@ -28,12 +34,6 @@ from quorumseal.governance.formatting import (
     source_text,
     span_text,
 )
-from quorumseal.governance.key_share_holders import find_new_agents, holders_text
-from quorumseal.governance.policy_config import EVERYONE, witness_owner
-from quorumseal.governance.policy_context import Owners
-from quorumseal.kernel.policy import Action, Policy, Root, Rule
-from quorumseal.kernel.quorum import RoleRequirement
-from quorumseal.kernel.signers import Key, Signer, SignerList
 from quorumseal.rules.policy_settings import (
     PolicySettings,
     agent_keys_of,

@@ -7,10 +7,10 @@ from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
 from quorumseal.governance.eligible_approvers import asking_in_vain, can_be_filled, indispensable, rules_for
-from quorumseal.governance.formatting import all_of, expiry_text
 from quorumseal.governance.policy_config import witness_owner
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.policy_text.formatting import all_of, expiry_text
 from quorumseal.terminal.formatting import count_text, names_text
 
 RENEWAL_NOTICE: Final = timedelta(days=60)

@@ -13,7 +13,7 @@ from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.drafts import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.errors import unsafe
-from quorumseal.governance.formatting import expiry_text, fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_share_holders import check_holders
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import PolicyContext
@@ -23,6 +23,7 @@ from quorumseal.governance.review import sponsors_of
 from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
+from quorumseal.policy_text.formatting import expiry_text
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_valid_successor

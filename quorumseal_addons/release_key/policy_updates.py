@@ -18,7 +18,7 @@ from quorumseal.addon_api.host import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.documents import Predicate, write_payload
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload

@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from quorumseal.cli.prompts import add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import fingerprint, format_log_verification_code
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
+from quorumseal.policy_text.formatting import format_log_verification_code
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import KeyBlock
 from quorumseal.rules.state import LogState

@@ -8,10 +8,10 @@ from quorumseal.frozen import plain
 from quorumseal.governance.bootstrap import rehearse_founding
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.policy_config import PolicyConfig
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.policy_warnings import advise
 from quorumseal.governance.proposal_checks import check_expiry
 from quorumseal.governance.review import review_change
+from quorumseal.policy_text.summary import describe
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote

@@ -11,8 +11,9 @@ from quorumseal.cli.prompts import add_yes_option, ask, can_ask
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import fingerprint, format_log_verification_code, root_text
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.policy import Action
+from quorumseal.policy_text.formatting import format_log_verification_code, root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen, print_json

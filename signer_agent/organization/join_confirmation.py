@@ -12,15 +12,15 @@ from typing import Final
 from quorumseal.cli.prompts import ask, confirm
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import (
-    expiry_text,
-    format_log_verification_code,
-    format_verification_code,
-)
 from quorumseal.governance.proposal_checks import check_founding
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import TrustFile
+from quorumseal.policy_text.formatting import (
+    expiry_text,
+    format_log_verification_code,
+    format_verification_code,
+)
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policies import load_policy

@@ -13,11 +13,11 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.governance.changes import doubted_since
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import all_of, root_text
 from quorumseal.governance.policy_context import PolicyContext, load_policy_context
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change, sponsors_of
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import unlock_key
+from quorumseal.policy_text.formatting import all_of, root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import (
     Enrollment,

@@ -7,9 +7,10 @@ from pathlib import Path
 from quorumseal.cli.prompts import add_yes_option, confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import fingerprint, root_text
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import read_public_key, resolve_source, unlock_key
+from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.rules.state import LogState

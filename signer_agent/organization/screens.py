@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.policy_warnings import advise, cost_of_lost_key
 from quorumseal.governance.review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
+from quorumseal.policy_text.summary import describe
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen

@@ -7,15 +7,15 @@ from argparse import ArgumentParser, Namespace
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import all_of, expiry_text, format_log_verification_code
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_summary import list_keys
 from quorumseal.governance.policy_warnings import advise
 from quorumseal.governance.review import awaited_text
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.trust import TrustFile
+from quorumseal.policy_text.formatting import all_of, expiry_text, format_log_verification_code
+from quorumseal.policy_text.summary import list_keys
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.proposals import awaited_signers

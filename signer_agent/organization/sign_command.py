@@ -6,7 +6,6 @@ from argparse import ArgumentParser, Namespace
 from quorumseal.cli.prompts import add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.formatting import all_of
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_diff import compare_policies
@@ -18,6 +17,7 @@ from quorumseal.governance.proposal_checks import (
     check_sponsored,
 )
 from quorumseal.governance.review import blocked_signers_of, review_change, sponsors_of
+from quorumseal.policy_text.formatting import all_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.terminal.screen import print_json

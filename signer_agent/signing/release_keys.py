@@ -4,7 +4,7 @@
 from typing import Final
 
 from quorumseal.cli.command_table import PARTS, import_part
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
 from signer_agent.agent import Agent
 

@@ -7,7 +7,7 @@ from io import StringIO
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.notes import Report
 from quorumseal_addons.audit.queries.catalog import QUESTIONS

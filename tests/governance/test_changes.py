@@ -6,7 +6,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.proposal_checks import check_change

@@ -4,11 +4,11 @@ import pytest
 from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import read_founders, rehearse_founding, suggest_policy_file
-from quorumseal.governance.formatting import quorum_text
 from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.policy_warnings import advise, cost_of_lost_key
 from quorumseal.kernel.policy import Policy, Root
+from quorumseal.policy_text.formatting import quorum_text
+from quorumseal.policy_text.summary import describe
 from tests.governance.harness import FILE, error_of
 from tests.harness.documents import DAY, START
 

@@ -7,7 +7,7 @@ from quorumseal.governance.key_share_holders import check_needed
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_summary import describe
+from quorumseal.policy_text.summary import describe
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
 from tests.harness.documents import names
 from tests.harness.oidc_issuer import FakeOidcIssuer

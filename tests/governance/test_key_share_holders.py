@@ -7,11 +7,11 @@ from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.key_share_holders import agents_of, confirmation_text
 from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.policy_text.summary import describe
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of

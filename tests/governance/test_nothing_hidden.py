@@ -9,12 +9,12 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import expiry_text
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.proposal_checks import check_change, check_founding
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
+from quorumseal.policy_text.formatting import expiry_text
+from quorumseal.policy_text.summary import describe
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of

@@ -5,11 +5,12 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import fingerprint, key_text
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_summary import describe, list_keys
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.kernel.signers import Key
+from quorumseal.policy_text.formatting import key_text
+from quorumseal.policy_text.summary import describe, list_keys
 from tests.governance.harness import FILE, first_proposal
 from tests.harness.documents import names, revoked_keys, signer
 from tests.harness.keys import key

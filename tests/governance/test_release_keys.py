@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config

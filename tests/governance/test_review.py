@@ -4,15 +4,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.formatting import (
-    fingerprint,
-    format_log_verification_code,
-    format_verification_code,
-)
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.policy_summary import list_keys
 from quorumseal.governance.proposal_checks import check_sponsored
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change
+from quorumseal.policy_text.formatting import format_log_verification_code, format_verification_code
+from quorumseal.policy_text.summary import list_keys
 from quorumseal.rules.proposals import Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of, with_policy
 from tests.harness.documents import DAY, names, revoked_keys

@@ -9,7 +9,7 @@ import pytest
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.errors import PolicyError
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since

@@ -8,7 +8,7 @@ from itertools import takewhile
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.dsse import Envelope

@@ -11,6 +11,7 @@ from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.witness_state import PolicyEntryBody
+from quorumseal.policy_text.changes import change_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.policies import LoggedPolicy, all_logs
@@ -95,8 +96,8 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
 
 def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -> AuditRow:
     found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
-    weaker = tuple(f"{change.about}: {change.text}" for change in found if change.weakens)
-    others = tuple(f"{change.about}: {change.text}" for change in found if not change.weakens)
+    weaker = tuple(change_text(change) for change in found if change.weakens)
+    others = tuple(change_text(change) for change in found if not change.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"
     if weaker:
         only_keys = all(change.text.startswith(_NEW_KEYS) for change in found if change.weakens)

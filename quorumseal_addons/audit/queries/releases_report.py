@@ -7,7 +7,7 @@ from hashlib import sha256
 from heapq import nsmallest
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count

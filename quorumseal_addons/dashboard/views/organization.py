@@ -6,11 +6,12 @@ from itertools import pairwise
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.governance.formatting import all_of, key_text, rule_text
 from quorumseal.governance.policy_config import EVERYONE, witness_owner
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_summary import Line, describe
+from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.formatting import all_of, key_text, rule_text
+from quorumseal.policy_text.summary import Line, describe
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import LoggedPolicy, all_policies
@@ -79,7 +80,7 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
             at=new.entry.at,
             mark=Severity.WARNING if is_new_log or any(change.weakens for change in found) else Severity.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple(f"{'Weaker, ' * change.weakens}{change.about}: {change.text}" for change in found),
+            details=tuple(f"{'Weaker, ' * change.weakens}{change_text(change)}" for change in found),
         )
 
 

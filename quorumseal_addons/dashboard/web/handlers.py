@@ -11,7 +11,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import instant_text
-from quorumseal.governance.formatting import format_log_verification_code
+from quorumseal.policy_text.formatting import format_log_verification_code
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks

@@ -13,11 +13,11 @@ from quorumseal.cli.prompts import add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
-from quorumseal.governance.formatting import all_of
 from quorumseal.governance.key_share_holders import agents_of, check_needed
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.signers import Key
+from quorumseal.policy_text.formatting import all_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_NEEDED_HOLDERS, DkgAttestation, KeyShareHolders

@@ -11,7 +11,7 @@ from typing import Final
 from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.governance.formatting import all_of
+from quorumseal.policy_text.formatting import all_of
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.threshold.dkg import Participant
 from quorumseal_addons.release_key.threshold.frost import read_commitment

@@ -19,10 +19,10 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 from quorumseal.artifacts.sidecars import write_beside
 from quorumseal.errors import QuorumsealError
 from quorumseal.governance.policy_context import load_policy_context
-from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.proposal_checks import check_change, check_founding, check_sponsored
 from quorumseal.governance.review import review_change
 from quorumseal.kernel.documents import write_payload
+from quorumseal.policy_text.summary import describe
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of

@@ -16,13 +16,13 @@ from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_summary import describe
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
+from quorumseal.policy_text.summary import describe
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of

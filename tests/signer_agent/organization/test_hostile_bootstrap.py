@@ -9,7 +9,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_founding, suggest_policy_file
-from quorumseal.governance.formatting import format_log_verification_code, format_verification_code
+from quorumseal.policy_text.formatting import format_log_verification_code, format_verification_code
 from quorumseal.rules.proposals import Proposal, open_enrollment
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal.wire.invitations import Invitation

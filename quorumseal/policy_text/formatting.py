@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence, Set
 from datetime import datetime, time, timedelta
 from typing import Final
 
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import ANYBODY, EVERYONE
 from quorumseal.governance.policy_context import Owners
 from quorumseal.kernel.policy import Root, Rule
@@ -23,12 +24,6 @@ _WORKING_WEEK: Final = BusinessCalendar().days
 def all_of(names: Iterable[str], joint: str = "and") -> str:
     listed = sorted(names) if isinstance(names, Set) else list(names)
     return names_text(listed, joint, limit=len(listed))
-
-
-def fingerprint(key: Key) -> str:
-    """Return what ``ssh-add -l`` and ``join`` show."""
-    loaded = load_key(key)
-    return key.id if loaded is None else loaded.fingerprint
 
 
 def key_text(key: Key) -> str:

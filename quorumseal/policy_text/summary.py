@@ -4,7 +4,12 @@
 from collections.abc import Iterator, Set
 from typing import Final, TypeAlias
 
-from quorumseal.governance.formatting import (
+from quorumseal.governance.key_share_holders import holders_text
+from quorumseal.governance.policy_config import EVERYONE, witness_owner
+from quorumseal.governance.policy_context import Owners
+from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.kernel.signers import Key, Signer
+from quorumseal.policy_text.formatting import (
     account_text,
     all_of,
     calendar_text,
@@ -18,11 +23,6 @@ from quorumseal.governance.formatting import (
     source_text,
     span_text,
 )
-from quorumseal.governance.key_share_holders import holders_text
-from quorumseal.governance.policy_config import EVERYONE, witness_owner
-from quorumseal.governance.policy_context import Owners
-from quorumseal.kernel.policy import Action, Policy, Root
-from quorumseal.kernel.signers import Key, Signer
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of
 from quorumseal.terminal.formatting import count_text
