@@ -94,7 +94,7 @@ def test_package_go_program_readme_and_changelog_name_one_version() -> None:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     assert quorumseal.__version__ == version
     assert f'programVersion = "{version}"' in (ROOT / "verifier_go/internal/command/options.go").read_text()
-    assert f"This is {version}:" in (ROOT / "README.md").read_text()
+    assert f"The current version is {version}," in (ROOT / "README.md").read_text()
     assert re.findall(r"(?m)^## ([^\s,]+)", (ROOT / "CHANGELOG.md").read_text())[0] == version
 
 
