@@ -69,7 +69,7 @@ def run(arguments: Namespace) -> int:
         against = "".join(f" --against {shell_quote(each)}" for each in arguments.against)
         screen.command("Keep the proof of the fork:", source.command(f"export fork-pack{against}"))
     else:
-        screen.command("See all releases:", source.command("ask releases"))
+        screen.command("See all releases:", source.command("query releases"))
     return code
 
 

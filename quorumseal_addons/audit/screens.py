@@ -30,7 +30,7 @@ def draw_summary(screen: Screen, summary: AuditSummary, audit: AuditContext, sou
             draw_rows(screen, rows[:MAX_ROWS_PER_QUESTION])
             if folded := rows[MAX_ROWS_PER_QUESTION:]:
                 screen.say(folded[0].mark, f"and {len(folded):,} more:", indent=GAP)
-                screen.command(GAP, source.command(f"ask {name}"))
+                screen.command(GAP, source.command(f"query {name}"))
 
 
 def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:

@@ -234,11 +234,11 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
 @for_each_row(
     "line",
     [
-        "ask signed --log {copy}",
-        "ask signed nobody --log {copy}",
-        "ask people alice --log {copy}",
-        "ask people --csv --json --log {copy}",
-        "ask sample x --size 0 --log {copy}",
+        "query signed --log {copy}",
+        "query signed nobody --log {copy}",
+        "query people alice --log {copy}",
+        "query people --csv --json --log {copy}",
+        "query sample x --size 0 --log {copy}",
         "check {copy} --since 2024-13",
         "check {copy} --since 2024-02 --until 2024-01",
         "check log",
