@@ -1,201 +1,115 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Values: objects that never change, and that are equal where all their fields are.
+"""The base class for immutable values, and their conversion to JSON-compatible data.
 
-They are written like dataclasses, and type checkers take them for such.  A dataclass compiles its methods
-when it is defined; a command that defines hundreds and makes a few spends more time on that than on all that
-it does.  Here one set of methods serves all, and only classes of many values get an ``__init__`` compiled.
+``Frozen`` is a thin layer over ``msgspec.Struct``. Dataclasses would offer the same features, but defining
+hundreds of them takes longer than everything else that a short command does (ADR 0032). Quorumseal does not
+use msgspec's decoders, because signed documents need the stricter parser in ``proofs.strict_json``.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
-from operator import attrgetter
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeAlias, dataclass_transform
+from functools import cache
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, dataclass_transform
 
-MISSING: Final[Any] = object()
-"""The default of a field that has none."""
+from msgspec import Struct
+from msgspec import field as field
 
-
-class _Field(NamedTuple):
-    default: Any = MISSING
-    default_factory: Callable[[], Any] | None = None
-    init: bool = True
-    repr: bool = True
-    compare: bool = True
-
-
-if TYPE_CHECKING:
-    from dataclasses import field as field
+if TYPE_CHECKING:  # mypy checks the keyword arguments of this function, but not those of msgspec's version.
     from dataclasses import replace as replace
 else:
-    field = _Field
+    from msgspec.structs import replace as replace
 
-    def replace(value, /, **changes):
-        kept = {name: getattr(value, name) for name, each in value.__fields__.items() if each.init}
-        return type(value)(**{**kept, **changes})
+_T = TypeVar("_T")
+_HIDDEN: Final = "hidden"
+Hidden: TypeAlias = Annotated[_T, _HIDDEN]
+"""Marks a field that ``repr()`` and ``plain()`` omit, which keeps secrets out of logs and ``--json`` output.
 
-
-_values_made: dict[type, int] = {}
-_MAX_UNCOMPILED: Final = 30
-"""Compiling takes as long as making so many values without; a command makes only a few of most classes."""
-
-
-def _set_fields(self: Any, /, *args: Any, **given: Any) -> None:
-    """Set the fields one by one; compile an ``__init__`` for many values, or to refuse arguments."""
-    kind: Any = type(self)
-    _values_made[kind] = made = _values_made.get(kind, 0) + 1
-    left = {**dict(zip(kind.__match_args__, args, strict=False)), **given}
-    fits = made <= _MAX_UNCOMPILED and len(left) == len(args) + len(given)
-    for name, each in kind.__fields__.items() if fits else ():
-        if each.init and name in left:
-            value = left.pop(name)
-        elif each.default_factory is not None:
-            value = each.default_factory()
-        elif each.default is not MISSING:
-            value = each.default
-        else:
-            fits = fits and not each.init
-            continue
-        object.__setattr__(self, name, value)
-    if left or not fits:
-        kind.__init__ = _compile_init(kind)
-        kind.__init__(self, *args, **given)
-    elif hasattr(kind, "__post_init__"):
-        self.__post_init__()
-
-
-def _compile_init(kind: Any) -> Callable[..., None]:
-    names: dict[str, Any] = {"_missing": MISSING}
-    taken: dict[bool, list[str]] = {True: [], False: []}
-    lines = []
-    for name, each in kind.__fields__.items():
-        names[f"_set_{name}"], names[f"_usual_{name}"] = getattr(kind, name).__set__, each.default
-        names[f"_make_{name}"] = each.default_factory
-        usual = each.default is not MISSING or each.default_factory is not None
-        if each.init:
-            taken[name in kind.__match_args__].append(f"{name}=_usual_{name}" if usual else name)
-        given_or_made = name if each.init else f"_usual_{name}"
-        if each.default_factory is not None:
-            made = f"_make_{name}()"
-            given_or_made = f"{made} if {name} is _missing else {name}" if each.init else made
-        if each.init or usual:
-            lines.append(f"    _set_{name}(self, {given_or_made})")
-    if hasattr(kind, "__post_init__"):
-        lines.append("    self.__post_init__()")
-    named = ["*", *taken[False]] if taken[False] else []
-    source = f"def __init__({', '.join(['self', *taken[True], *named])}):\n" + (
-        "\n".join(lines) or "    pass"
-    )
-    exec(source, names)  # noqa: S102 - of names that stand in our own source
-    return names["__init__"]  # type: ignore[no-any-return]
-
-
-def _annotations(namespace: dict[str, Any]) -> dict[str, Any]:
-    """From Python 3.14 on, a class's body leaves a function in their place, which only a class calls."""
-    written = {name: value for name, value in namespace.items() if name.startswith("__annot")}
-    return type("Annotated", (), written).__annotations__
+The marker must enclose the whole type, without quotes: write ``Hidden[str | None]``.
+"""
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))
-class _Kind(type):
-    """What makes a class of values."""
+class Frozen(Struct, frozen=True):
+    """An immutable object that is equal to another object of the same class if all their fields are equal.
 
-    __fields__: dict[str, _Field]
-    __key__: Callable[[object], Any]
+    Declare fields as in a dataclass. The type checker requires callers to pass fields by keyword, unless the
+    class is declared with ``kw_only=False``.
 
-    def __new__(
-        cls,
-        name: str,
-        bases: tuple[type, ...],
-        namespace: dict[str, Any],
-        *,
-        kw_only: bool = True,
-        eq: bool = True,
-    ) -> "_Kind":
-        own = dict[str, _Field]()
-        for each, annotation in _annotations(namespace).items():
-            if getattr(annotation, "__origin__", None) is not ClassVar:
-                given = namespace.pop(each, MISSING)
-                own[each] = given if isinstance(given, _Field) else _Field(given)
-        methods: dict[str, Any] = {"__eq__": object.__eq__, "__hash__": object.__hash__} if not eq else {}
-        methods |= {"__slots__": tuple(own), "__init__": _set_fields}
-        by_position = () if kw_only else tuple(own)
-        for base in reversed(bases):
-            own = {**getattr(base, "__fields__", {}), **own}
-            by_position = getattr(base, "__match_args__", ()) + by_position
-        compared = [each for each, field in own.items() if field.compare]
-        methods |= {"__match_args__": by_position, "__fields__": own}
-        methods |= {"__key__": attrgetter(*compared) if compared else lambda _: ()}
-        return super().__new__(cls, name, bases, {**methods, **namespace})
+    msgspec does not inherit ``kw_only``. If a required field follows a field with a default, declare the
+    class and all its subclasses with ``kw_only=True``. Without that option, msgspec would move the fields of
+    a subclass in front of the inherited fields.
 
+    To cache a value that is derived from the fields, use ``functools.cached_property`` and declare the class
+    with ``dict=True``.
+    """
 
-class Frozen(metaclass=_Kind):
-    """The base of all values."""
-
-    def __eq__(self, other: object) -> bool:
-        key = type(self).__key__
-        return bool(key(self) == key(other)) if type(other) is type(self) else NotImplemented
-
-    def __hash__(self) -> int:
-        return hash(type(self).__key__(self))
+    def __rich_repr__(self) -> list[tuple[str, Any]]:
+        """Return the fields that pretty printers may show. The inherited method would reveal secrets."""
+        return [(name, getattr(self, name)) for name in visible_field_names(type(self))]
 
     def __repr__(self) -> str:
-        fields = type(self).__fields__.items()
-        shown = (f"{name}={getattr(self, name)!r}" for name, each in fields if each.repr)
-        return f"{type(self).__qualname__}({', '.join(shown)})"
-
-    def __setattr__(self, name: str, value: object) -> None:
-        raise AttributeError(f"{type(self).__name__}.{name} never changes")
-
-    def __delattr__(self, name: str) -> None:
-        raise AttributeError(f"{type(self).__name__}.{name} never changes")
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return _made_again, (type(self), {name: getattr(self, name) for name in type(self).__fields__})
+        arguments = ", ".join(f"{name}={value!r}" for name, value in self.__rich_repr__())
+        return f"{type(self).__qualname__}({arguments})"
 
 
-def _made_again(kind: type[Frozen], fields: dict[str, Any]) -> Frozen:
-    """Make a value that came from another process."""
-    made: Frozen = object.__new__(kind)
-    for name, value in fields.items():
-        object.__setattr__(made, name, value)
-    return made
+def field_annotations(cls: type[Frozen]) -> dict[str, Any]:
+    """Return the type annotation of every field of a class, starting with the inherited fields."""
+    annotations: dict[str, Any] = {}
+    for base in reversed(cls.__mro__):
+        annotations |= getattr(base, "__annotations__", {})
+    return {name: annotation for name, annotation in annotations.items() if name in cls.__struct_fields__}
+
+
+@cache
+def visible_field_names(cls: type[Frozen]) -> tuple[str, ...]:
+    """Return the names of the fields of a class that are not marked as ``Hidden``."""
+    annotations = field_annotations(cls).items()
+    return tuple(name for name, hint in annotations if _HIDDEN not in getattr(hint, "__metadata__", ()))
 
 
 def instant_text(at: datetime) -> str:
-    """Write an instant, in UTC with milliseconds."""
+    """Format a time as an RFC 3339 timestamp in UTC with milliseconds: ``2026-11-20T14:07:00.000Z``."""
     if at.tzinfo is None:
-        raise ValueError("an instant has a time zone")
+        raise ValueError("the datetime must have a time zone")
     return at.astimezone(UTC).isoformat(timespec="milliseconds").removesuffix("+00:00") + "Z"
 
 
 Plain: TypeAlias = dict[str, "Plain"] | list["Plain"] | str | int | bool | None
+"""Data that ``json.dumps`` can serialize."""
 
 
 def plain(value: object) -> Plain:
-    """Return a value as programs read it: fields by their names, instants as text, sets in order."""
+    """Convert a value recursively to JSON-compatible data, for example for ``--json`` output.
+
+    A ``Frozen`` object becomes a dictionary of its visible fields, a datetime becomes a timestamp string, and
+    a set becomes a sorted list.
+
+    Raises:
+        TypeError: If the value contains bytes or another type that has no JSON representation.
+    """
     match value:
         case None | int():
             return value
         case float():
-            return value  # type: ignore[return-value] # on screens alone: no document that is signed has one
+            # Floats appear only in command output. Signed documents never contain them.
+            return value  # type: ignore[return-value]
         case str():
             return str(value)
         case datetime():
             return instant_text(value)
         case Mapping():
-            return {str(name): plain(each) for name, each in value.items()}
+            return {str(name): plain(item) for name, item in value.items()}
         case frozenset() | set():
-            return [plain(each) for each in sorted(value)]
+            return [plain(item) for item in sorted(value)]
         case Frozen():
             return fields(value)
         case tuple() if hasattr(value, "_asdict"):
             return plain(value._asdict())
         case Iterable() if not isinstance(value, bytes):
-            return [plain(each) for each in value]
-    raise TypeError(f"programs read no {type(value).__name__}")
+            return [plain(item) for item in value]
+    raise TypeError(f"cannot convert {type(value).__name__} to JSON")
 
 
 def fields(value: Frozen, *names: str) -> dict[str, Plain]:
-    """Return what a value shows as programs read it, or the fields and properties that are named."""
-    shown = names or [name for name, each in type(value).__fields__.items() if each.repr]
-    return {name: plain(getattr(value, name)) for name in shown}
+    """Convert the named attributes of an object with ``plain()``. The default is all its visible fields."""
+    return {name: plain(getattr(value, name)) for name in names or visible_field_names(type(value))}

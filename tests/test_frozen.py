@@ -1,15 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A value behaves as a frozen dataclass would."""
+"""Tests for ``Frozen``, and for the rules that all its subclasses must follow."""
 
 import pickle
+import pkgutil
 from datetime import datetime, timedelta, timezone
 from enum import StrEnum
+from functools import cached_property
+from importlib import import_module
 from typing import Any, ClassVar, NamedTuple
 
 import pytest
 
-from quorumseal.frozen import Frozen, field, fields, instant_text, plain, replace
-from tests.harness.table_tests import for_each_row
+from quorumseal.frozen import (
+    Frozen,
+    Hidden,
+    field,
+    field_annotations,
+    fields,
+    instant_text,
+    plain,
+    replace,
+    visible_field_names,
+)
 
 
 class Named(Frozen):
@@ -17,18 +29,20 @@ class Named(Frozen):
     name: str
 
 
-class Box(Named):
-    """Has what another has, and more."""
+class Box(Named, dict=True):
+    """A subclass with defaults, a secret, validation, and a derived value."""
 
     size: int = 1
     things: list[Any] = field(default_factory=list)
-    secret: str = field(default="", repr=False, compare=False)
-    label: str = field(default="none", init=False)
+    secret: Hidden[str] = ""
 
     def __post_init__(self) -> None:
         if self.size < 0:
             raise ValueError("no box is smaller than nothing")
-        object.__setattr__(self, "label", f"{self.name} of {self.size}")
+
+    @cached_property
+    def label(self) -> str:
+        return f"{self.name} of {self.size}"
 
 
 class Point(Frozen, kw_only=False):
@@ -36,7 +50,7 @@ class Point(Frozen, kw_only=False):
     y: int = 0
 
 
-class Spot(Point):
+class Spot(Point, kw_only=True):
     color: str
 
 
@@ -61,7 +75,8 @@ def test_a_value_has_its_given_fields_and_defaults() -> None:
 
 
 def test_values_with_equal_compared_fields_are_equal() -> None:
-    assert Box(name="a", secret="x") == Box(name="a", secret="y") != Box(name="b")
+    assert Box(name="a", secret="x") == Box(name="a", secret="x") != Box(name="b")
+    assert Box(name="a", secret="x") != Box(name="a", secret="y")
     assert Named(name="a") != Box(name="a")
     assert hash(Point(1, 2)) == hash(Point(1, 2))
     assert len({Key(seed=b""), Key(seed=b"")}) == 2
@@ -78,7 +93,9 @@ def test_a_value_never_changes() -> None:
 
 
 def test_another_one_is_made_with_other_fields() -> None:
-    box = replace(Box(name="a", things=["b"]), size=3)
+    original = Box(name="a", things=["b"])
+    assert original.label == "a of 1"
+    box = replace(original, size=3)
     assert box == Box(name="a", size=3, things=["b"])
     assert box.label == "a of 3"
     with pytest.raises(ValueError, match="smaller than nothing"):
@@ -86,27 +103,17 @@ def test_another_one_is_made_with_other_fields() -> None:
 
 
 def test_a_values_repr_leaves_out_secrets() -> None:
-    assert repr(Box(name="a", secret="s")) == "Box(name='a', size=1, things=[], label='a of 1')"
+    assert repr(Box(name="a", secret="s")) == "Box(name='a', size=1, things=[])"
 
 
-def test_the_first_values_of_a_class_are_made_as_all_later_ones_without_compiling() -> None:
-    class New(Box):
-        weight: int
-
-    first, interpreted = New(name="a", weight=1), New.__init__
-    for _ in range(100):
-        assert New(name="a", weight=1) == first != New(name="a", weight=2)
-    assert New.__init__ is not interpreted
-    assert (first.label, first.things) == ("a of 1", [])
-    assert first.things is not New(name="a", weight=1).things
-
-
-@for_each_row("given", [{}, {"name": "a", "nme": "b"}, {"name": "a", "label": "c"}])
+@pytest.mark.parametrize("given", [{}, {"name": "a", "nme": "b"}, {"name": "a", "label": "c"}])
 def test_fields_are_given_by_their_names_and_no_others(given: dict[str, str]) -> None:
     with pytest.raises(TypeError):
         Box(**given)  # type: ignore[arg-type] # the mistake in question
+    # For most classes, only mypy rejects positional arguments. It would report this comment if it did not.
+    Box("a")  # type: ignore[call-arg]
     with pytest.raises(TypeError):
-        Box("a")  # type: ignore[call-arg]
+        replace(Box(name="a"), nme="b")  # type: ignore[call-arg]
 
 
 def test_positional_fields_stay_positional_in_a_subclass() -> None:
@@ -124,6 +131,8 @@ def test_positions_match_where_they_are_fields() -> None:
 
 def test_a_value_can_be_pickled() -> None:
     assert pickle.loads(pickle.dumps(Point(1, 2))) == Point(1, 2)  # noqa: S301 - our own
+    box = Box(name="a", secret="s")
+    assert pickle.loads(pickle.dumps(box)) == box  # noqa: S301 - our own
 
 
 def test_programs_read_fields_by_their_names_and_everything_inside() -> None:
@@ -153,7 +162,6 @@ def test_programs_read_fields_by_their_names_and_everything_inside() -> None:
             [1, 2],
             [{"x": 1, "y": 0}, {"left": "l", "right": "r"}],
         ],
-        "label": "a of 1",
     }
     assert fields(Box(name="a"), "size", "kind") == {"size": 1, "kind": "thing"}
     with pytest.raises(TypeError):
@@ -165,18 +173,46 @@ def test_an_instant_without_a_zone_is_a_mistake_of_the_caller() -> None:
         instant_text(datetime(2026, 11, 20))  # noqa: DTZ001 - the mistake in question
 
 
-def test_fields_that_nobody_gives_are_made_alike_before_and_after_compiling() -> None:
-    class Made(Frozen):
-        fresh: list[int] = field(default_factory=list, init=False)
-        late: int = field(init=False)
+SECRET_FIELDS = [
+    ("coordinator.process.server_certificate:ServerTls", "key"),
+    ("coordinator.server.settings:CoordinatorSettings", "database"),
+    ("quorumseal.keys.key_files:KeyFile", "private_pem"),
+    ("quorumseal.proofs.signatures.keys:Ed25519PrivateKey", "seed"),
+    ("quorumseal.proofs.signatures.keys:P256PrivateKey", "scalar"),
+    ("quorumseal.system.http_client:HttpUrl", "target"),
+    ("quorumseal.system.http_client:_Proxy", "login"),
+    ("quorumseal.wire.auth_tokens:AuthToken", "signature"),
+    ("quorumseal.wire.invitations:Invitation", "code"),
+    ("quorumseal_addons.images.credentials:RegistryCredentials", "user"),
+    ("quorumseal_addons.images.credentials:RegistryCredentials", "password"),
+    ("quorumseal_addons.images.credentials:RegistryCredentials", "token"),
+    ("quorumseal_addons.notifications.email_channel:EmailChannel", "login"),
+    ("quorumseal_addons.notifications.webhooks:WebhookChannel", "secrets"),
+]
 
-        def __post_init__(self) -> None:
-            object.__setattr__(self, "late", 7)
 
-    class Empty(Frozen):
-        pass
+@pytest.mark.parametrize(("class_path", "name"), SECRET_FIELDS)
+def test_a_secret_appears_in_neither_repr_nor_json(class_path: str, name: str) -> None:
+    cls = pkgutil.resolve_name(class_path)
+    secret = "the secret".center(32, "-")
+    values: dict[str, object] = dict.fromkeys(cls.__struct_fields__, "public")
+    assert name in values
+    value = cls(**values | {name: secret.encode() if name in ("seed", "scalar") else secret})
+    assert secret not in f"{value!r} {value.__rich_repr__()} {plain(value)}"
 
-    made = [Made() for _ in range(100)]
-    assert all((each.fresh, each.late) == ([], 7) for each in made)
-    assert len({id(each.fresh) for each in made}) == 100
-    assert len({Empty() for _ in range(100)}) == 1
+
+def subclasses_of(cls: type[Frozen]) -> set[type[Frozen]]:
+    return {found for child in cls.__subclasses__() for found in (child, *subclasses_of(child))}
+
+
+@pytest.mark.slow
+def test_every_class_keeps_its_field_order_and_its_hidden_markers() -> None:
+    for package in ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons"):
+        for module in pkgutil.walk_packages(import_module(package).__path__, f"{package}."):
+            if not module.name.endswith("__main__"):
+                import_module(module.name)
+    for cls in subclasses_of(Frozen):
+        annotations = field_annotations(cls)
+        assert tuple(annotations) == cls.__struct_fields__, f"{cls} needs kw_only=True"
+        for name in visible_field_names(cls):  # A marker inside a union or a string would have no effect.
+            assert "hidden" not in repr(annotations[name]).lower(), f"{cls}.{name}"

@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -35,7 +35,7 @@ class ServerTls(Frozen):
     """A certificate with its chain, and its key unencrypted as TLS wants it, in PEM."""
 
     certificate: bytes
-    key: bytes = field(repr=False)
+    key: Hidden[bytes]
 
     @property
     def expires(self) -> datetime:

@@ -13,7 +13,7 @@ from typing import Final
 from coordinator.process.logging_setup import LoggingFormat
 from coordinator.server.addresses import are_reachable, is_address
 from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import SSH_AGENT, read_public_key, resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
@@ -80,7 +80,7 @@ class CoordinatorSettings(Frozen):
     listen: str
     address: str
     """Where agents reach it; several have commas between them."""
-    database: str = field(repr=False)
+    database: Hidden[str]
     log_key: tuple[str, ...]
     """Key sources: one, or two while it is replaced.  The policy says which one signs."""
     passphrase_file: Path | None

@@ -18,7 +18,7 @@ from typing import Any, Final, NoReturn
 
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.errors import quoted
-from quorumseal.frozen import Frozen, field, replace
+from quorumseal.frozen import Frozen, Hidden, replace
 from quorumseal.proofs.strict_json.values import digest_of
 
 MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
@@ -105,7 +105,7 @@ class Platform(Frozen):
     layers: tuple[Descriptor, ...]
     annotations: dict[str, str]
     """Those of the index, the manifest and its blobs, each under a name that says where it was found."""
-    documents: tuple[bytes, bytes] = field(repr=False)
+    documents: Hidden[tuple[bytes, bytes]]
     """The manifest and the configuration, byte for byte."""
 
     @property

@@ -16,7 +16,7 @@ ANYBODY: Final = "anybody"
 """What screens call it, so no role has this name."""
 
 
-class PolicyConfig(Frozen):
+class PolicyConfig(Frozen, kw_only=True):
     """Who is there, and what they may do."""
 
     organisation: str

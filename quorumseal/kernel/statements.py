@@ -13,14 +13,14 @@ MAX_OPEN_TIME: Final = timedelta(days=90)
 MAX_ARTIFACTS: Final = 1000
 
 
-class Statement(Predicate):
+class Statement(Predicate, kw_only=True):
     """What one signer says."""
 
     signer: Name
     signed_at: datetime
 
 
-class Request(Statement):
+class Request(Statement, kw_only=True):
     """Asks for an action under one policy.  Its digest is the name of its ceremony."""
 
     TYPE = "https://quorumseal.dev/request/v1"
@@ -54,14 +54,14 @@ class Request(Statement):
         require(not self.lifts or self.action is Action.RELEASE, "format.malformed")
 
 
-class Decision(Statement):
+class Decision(Statement, kw_only=True):
     """An answer to a request, in some roles."""
 
     request: Digest
     roles: frozenset[Name]
 
 
-class Approval(Decision):
+class Approval(Decision, kw_only=True):
     """A yes."""
 
     TYPE = "https://quorumseal.dev/approval/v1"
@@ -70,7 +70,7 @@ class Approval(Decision):
     """Those that passed."""
 
 
-class Rejection(Decision):
+class Rejection(Decision, kw_only=True):
     """A no, which is final.  It cancels, vetoes, or only leaves its signer out (C3)."""
 
     TYPE = "https://quorumseal.dev/rejection/v1"

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from datetime import datetime, timedelta
 from functools import cache
 
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection
@@ -72,7 +72,7 @@ class RequestRecord(Frozen):
     files: tuple[NamedDigest, ...]
     waivers: tuple[str, ...]
     lifts: tuple[str, ...]
-    lasts: timedelta | None = field(repr=False)
+    lasts: Hidden[timedelta | None]
     is_open: bool
     asked_at: datetime
     ended_at: datetime | None
@@ -85,7 +85,7 @@ class RequestRecord(Frozen):
     """Whether a policy change ended it."""
     ended_by: tuple[str, ...]
     seats: tuple[RoleRecord, ...]
-    findings: tuple[SharedFinding, ...] = field(repr=False)
+    findings: Hidden[tuple[SharedFinding, ...]]
     """Of all requests for the same, so that asking again washes no warning away."""
 
     @property

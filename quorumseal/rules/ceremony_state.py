@@ -61,7 +61,7 @@ class Interruption(JsonObject):
     deadline: datetime
 
 
-class CeremonyState(Frozen):
+class CeremonyState(Frozen, kw_only=True):
     """A ceremony, its declarations, its end, and who witnessed its commit."""
 
     ceremony: Ceremony

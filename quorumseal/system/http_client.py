@@ -22,7 +22,7 @@ from typing import Final
 from urllib.parse import unquote, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
-from quorumseal.frozen import Frozen, field, replace
+from quorumseal.frozen import Frozen, Hidden, replace
 
 MAX_REDIRECTS: Final = 5
 REDIRECTS: Final = (301, 302, 303, 307, 308)
@@ -45,7 +45,7 @@ class HttpUrl(Frozen):
     secure: bool
     host: str
     port: int
-    target: str = field(repr=False)
+    target: Hidden[str]
 
     @property
     def authority(self) -> str:
@@ -294,7 +294,7 @@ def _ask(
 class _Proxy(Frozen):
     host: str
     port: int
-    login: str = field(repr=False)
+    login: Hidden[str]
 
 
 def _find_proxy(address: HttpUrl) -> _Proxy | None:

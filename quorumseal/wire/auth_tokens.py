@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final, Self
 
 from quorumseal.errors import BadSignatureError, QuorumsealError, require
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 
 CALL_HEADER: Final = "authorization"
@@ -35,7 +35,7 @@ class AuthToken(Frozen):
     """The bare Ed25519 key."""
     expires: int
     """POSIX seconds."""
-    signature: bytes = field(repr=False)
+    signature: Hidden[bytes]
 
     @classmethod
     def make(cls, organisation: str, key: PrivateKey, *, at: datetime) -> Self:

@@ -25,7 +25,7 @@ _JOINED: Final = text_format(
 Hashes: TypeAlias = Annotated[tuple[bytes, ...], _JOINED]
 
 
-class LogPage(JsonObject):
+class LogPage(JsonObject, kw_only=True):
     """Some entries of one log."""
 
     origin: str

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 
 _MAX_LOGIN_BYTES: Final = 1 << 20
 _HELPER: Final = re.compile(r"[A-Za-z0-9._-]{1,64}")
@@ -23,9 +23,9 @@ _TOKEN: Final = "<token>"  # noqa: S105 - what helpers say in place of a name
 class RegistryCredentials(Frozen):
     """A name with its password, or a token that stands for both."""
 
-    user: str = field(repr=False, default="")
-    password: str = field(repr=False, default="")
-    token: str = field(repr=False, default="")
+    user: Hidden[str] = ""
+    password: Hidden[str] = ""
+    token: Hidden[str] = ""
 
 
 def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> RegistryCredentials | None:

@@ -14,7 +14,7 @@ from email.utils import format_datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.system.http_client import HttpClient, HttpRequestError, failure_text, tls_context
 from quorumseal_addons.notifications.notification import DeliveryError, Message
 
@@ -42,7 +42,7 @@ class EmailChannel(Frozen):
     port: int
     security: SmtpSecurity
     sender: str
-    login: tuple[str, str] | None = field(repr=False)
+    login: Hidden[tuple[str, str] | None]
     mailboxes: Mapping[str, str]
     client: HttpClient
 

@@ -14,7 +14,7 @@ AUDIT: Final = "audit"
 MAX_DELIVERY_SECONDS: Final = 10.0
 
 
-class Notification(Frozen):
+class Notification(Frozen, kw_only=True):
     """It is the coordinator's word.  So it has no tick, and no text that a person or a file supplied."""
 
     kind: str

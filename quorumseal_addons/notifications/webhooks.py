@@ -9,7 +9,7 @@ from datetime import datetime
 from html import escape
 from typing import Final
 
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.strict_json.values import instant_text, truncate_to_milliseconds
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl
@@ -64,7 +64,7 @@ class SlackChannel(_Hook):
 class WebhookChannel(_Hook):
     """A program, which gets one event for each recipient."""
 
-    secrets: tuple[bytes, ...] = field(repr=False)
+    secrets: Hidden[tuple[bytes, ...]]
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [(name,) for name in names]

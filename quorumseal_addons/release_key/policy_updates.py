@@ -37,7 +37,7 @@ _POLL_SECONDS: Final = 0.2
 _MAX_RECEIPTS: Final = 1000
 
 
-class PolicyReceipt(Predicate):
+class PolicyReceipt(Predicate, kw_only=True):
     """A release key's statement that its machine has stored a policy and refuses all older ones."""
 
     TYPE = "https://quorumseal.dev/release-key-policy-receipt/v1"

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from quorumseal.frozen import Frozen, field
+from quorumseal.frozen import Frozen, Hidden
 from quorumseal_addons.timestamps import der
 from tests.harness.web import QuietHandler, http_server
 
@@ -47,7 +47,7 @@ class KeyAndCertificate(Frozen, kw_only=False):
     """A key with its certificate, in files that openssl reads."""
 
     certificate: x509.Certificate
-    key: ec.EllipticCurvePrivateKey = field(repr=False)
+    key: Hidden[ec.EllipticCurvePrivateKey]
     pem: Path
     secret: Path
 

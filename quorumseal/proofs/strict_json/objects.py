@@ -18,7 +18,7 @@ from types import NoneType
 from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, get_origin
 
 from quorumseal.errors import FormatError
-from quorumseal.frozen import Frozen, instant_text
+from quorumseal.frozen import Frozen, field_annotations, instant_text
 from quorumseal.proofs.strict_json import values
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
@@ -146,12 +146,8 @@ class JsonObject(Frozen):
 @cache
 def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
     """Return how each field is written, in the order of the class."""
-    annotations: dict[str, Any] = {}
-    for base in reversed(kind.__mro__):
-        annotations |= getattr(base, "__annotations__", {})
     described = []
-    for attribute in kind.__fields__:
-        annotation = annotations[attribute]
+    for attribute, annotation in field_annotations(kind).items():
         marks = getattr(annotation, "__metadata__", ())
         if _NOT_IN_JSON in marks:
             continue

@@ -16,7 +16,7 @@ _BEFORE_FORMULA: Final = re.compile(r"(?:\A|(?<=[;,]))(?=[\s'\"]*[=+\-@|%])")
 """Also after a separator: where a semicolon divides cells, a spreadsheet may not honour the quotes."""
 
 
-class AuditRow(Frozen):
+class AuditRow(Frozen, kw_only=True):
     """``says`` and ``details`` are our words; ``wrote``, and any cell, may be somebody else's."""
 
     at: datetime

@@ -24,7 +24,7 @@ from quorumseal.proofs.strict_json.objects import Digest
 from quorumseal.rules.images import files_in
 
 
-class DerivationStatement(Predicate):
+class DerivationStatement(Predicate, kw_only=True):
     """Its subjects are what is shipped."""
 
     TYPE = "https://quorumseal.dev/derivation/v1"

@@ -3,7 +3,7 @@ from typing import Any, get_args, get_type_hints
 
 from google.protobuf.descriptor import Descriptor
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, visible_field_names
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of
@@ -14,7 +14,7 @@ def shape_of_value(kind: Any) -> object:
     if not (isinstance(kind, type) and issubclass(kind, Frozen)):
         return None
     hints = get_type_hints(kind)
-    return {name: shape_of_value(hints[name]) for name, field in kind.__fields__.items() if field.repr}
+    return {name: shape_of_value(hints[name]) for name in visible_field_names(kind)}
 
 
 def shape_of_message(kind: Descriptor | None) -> object:

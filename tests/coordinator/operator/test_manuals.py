@@ -17,7 +17,9 @@ MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
 
 
 def test_the_manual_names_every_setting_and_every_metric() -> None:
-    assert [name for name in CoordinatorSettings.__fields__ if f"`{name}`" not in MANUAL] == ["directory"]
+    assert [name for name in CoordinatorSettings.__struct_fields__ if f"`{name}`" not in MANUAL] == [
+        "directory"
+    ]
     sources = "".join((ROOT / f"coordinator/{each}/metrics.py").read_text() for each in ("process", "server"))
     made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
     assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}

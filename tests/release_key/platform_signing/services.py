@@ -19,7 +19,7 @@ from tests.release_key.platform_signing.releases import Releases
 _MAX_START_SECONDS = 120
 
 
-class Service(Frozen):
+class Service(Frozen, kw_only=True):
     """Its lines run in ``signing``.  All lines find its port in the variable of its name."""
 
     name: str
