@@ -32,17 +32,44 @@ def ask(prompt: str) -> str:
     return sys.stdin.readline().strip()
 
 
+def is_confirmed(
+    verb: str, *, otherwise: str = "cancel", show_diff: Callable[[], None] | None = None
+) -> bool:
+    """Show the standard confirmation prompt, and return whether the user typed "yes".
+
+    Enter, "no", "n", and the end of input all decline. Any other answer, including "y", repeats the prompt.
+
+    Args:
+        verb: What "yes" does, worded to complete ``Type "yes" to ...``.
+        otherwise: What declining does, worded to complete ``press Enter to ...``.
+        show_diff: Displays the diff. If it is given, the prompt also offers "d".
+    """
+    diff_choice = '"d" to view the diff, ' if show_diff else ""
+    prompt = f'Type "yes" to {verb}, {diff_choice}or press Enter to {otherwise}: '
+    while (answer := ask(prompt).lower()) not in ("yes", "no", "n", ""):
+        if answer == "d" and show_diff:
+            show_diff()
+        else:
+            sys.stderr.write(f'That answer was not recognized. To {verb}, type the whole word "yes".\n')
+    return answer == "yes"
+
+
 def confirm(*, yes: bool, show_change: Callable[[], None] | None = None) -> None:
-    """Return only if the person wants to sign what the screen has shown."""
-    prompt = f"yes signs · {'d shows the change · ' if show_change else ''}Enter leaves: "
-    while not yes and (answer := ask(prompt).lower()) != "yes":
-        if answer != "d" or show_change is None:
-            raise declined()
-        show_change()
+    """Ask the user to confirm a signature, and raise ``dialogue.declined`` if they cancel.
+
+    Args:
+        yes: Whether ``--yes`` was given, which skips the prompt.
+        show_change: Displays the diff if the user types "d".
+    """
+    if not yes and not is_confirmed("sign", show_diff=show_change):
+        raise declined()
 
 
 def declined() -> UserFacingError:
-    return UserFacingError("dialogue.declined", "Nothing was signed", "Run it again when you are ready.")
+    """Return the error that ends a command when the user cancels at a prompt."""
+    return UserFacingError(
+        "dialogue.declined", "Canceled. Nothing was signed", "To sign, run the command again."
+    )
 
 
 def read_passphrase(file: str | None, prompt: str) -> bytes:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.prompts import add_yes_option, ask, can_ask
+from quorumseal.cli.prompts import add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.drafts import keyring_of
@@ -134,7 +134,7 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
         if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
             return
         screen.line("Start your agent when you log in? It checks the log, and approves nothing.")
-        if ask("Enter starts it · no leaves it: ").lower() not in ("", "y", "yes"):
+        if not is_confirmed("start the agent at login", otherwise="skip"):
             return
     try:
         screen.say(

@@ -9,7 +9,7 @@ import time
 from datetime import timedelta
 from typing import Final
 
-from quorumseal.cli.prompts import ask, confirm
+from quorumseal.cli.prompts import confirm, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.proposal_checks import check_founding
@@ -190,7 +190,7 @@ class JoinConfirmation:
             self._screen.say(Severity.UNKNOWN, _UNCHECKED)
         if signs:
             confirm(yes=self._yes)
-        elif not self._yes and ask("yes trusts it · Enter leaves: ").lower() != "yes":
+        elif not self._yes and not is_confirmed("trust this organization"):
             raise UserFacingError(
                 "dialogue.declined", "Nothing is trusted yet", "Run it again when you are ready."
             )

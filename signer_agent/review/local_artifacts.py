@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from quorumseal.artifacts.finder import HashedFile, find_artifacts
 from quorumseal.artifacts.oci_manifests import check_is_no_manifest
-from quorumseal.cli.prompts import ask, can_ask
+from quorumseal.cli.prompts import can_ask, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import Subject
@@ -153,4 +153,4 @@ def _agrees(address: str, sources: ArtifactSources) -> bool:
         host = urlsplit(address).hostname or ""
     except ValueError:
         return False
-    return ask(f"The files are not here. Download them from {visible(host)}? [y/N] ").lower() in ("y", "yes")
+    return is_confirmed(f"download the missing files from {visible(host)}", otherwise="skip")

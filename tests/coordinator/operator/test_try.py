@@ -50,7 +50,7 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: P
     shown, asked = b"", 0
     with os.fdopen(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends it with an error
         while piece := terminal.read(1 << 16):
-            if (shown := shown + piece).endswith(b"Enter leaves: "):
+            if (shown := shown + piece).endswith(b"press Enter to cancel: "):
                 asked += terminal.write(b"yes\n") > 0
     assert (team.finish(process, ends=None).exit, asked) == (0, 3), shown.decode()
     assert len([*temporary.glob("*/widget@1.0.quorumseal.json")]) == 1

@@ -214,7 +214,7 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
         people.run("rita", f"{START} --download http://{host}/dist")
         (people.directory / ARTIFACT).unlink()
         assert "--download gets them" in people.refused("alice", f"{APPROVE} --yes").text
-        assert "download failed" in people.refused("alice", APPROVE, "y").text
+        assert "download failed" in people.refused("alice", APPROVE, "yes").text
         home = people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
         assert "you have no copy of your own" in people.run("alice", f"{APPROVE} --yes").text
