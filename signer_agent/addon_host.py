@@ -2,7 +2,6 @@
 """The agent as add-ons see it: ``quorumseal.addon_api.host`` says what it offers."""
 
 import threading
-from argparse import Namespace
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
@@ -10,6 +9,7 @@ from math import inf
 from pathlib import Path
 
 from quorumseal.addon_api.host import AgentHost
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -98,7 +98,7 @@ class AgentAddOnHost:
 
 
 @contextmanager
-def open_host(arguments: Namespace) -> Iterator[AgentHost]:
+def open_host(options: AgentOptions) -> Iterator[AgentHost]:
     """An audit reads everything, and must not take for missing what it had no time to fetch."""
-    with closing(AgentAddOnHost(partial(open_agent, arguments, waits_seconds=inf))) as host:
+    with closing(AgentAddOnHost(partial(open_agent, options, waits_seconds=inf))) as host:
         yield host

@@ -2,7 +2,7 @@
 """``quorumseal coordinator init``."""
 
 import sys
-from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import closing
@@ -10,6 +10,7 @@ from typing import Final
 
 from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_data_dir import (
+    LayoutOptions,
     add_layout_options,
     making_directory,
     open_unused_database,
@@ -18,8 +19,14 @@ from coordinator.operator.new_data_dir import (
 )
 from coordinator.server.addresses import is_loopback
 from coordinator.server.bootstrap import offer_founding, read_policy_file
-from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_directory_option, in_directory
-from quorumseal.cli.options import read_name
+from coordinator.server.settings import (
+    POLICY_FILE,
+    CoordinatorSettings,
+    DataDirOption,
+    add_directory_option,
+    in_directory,
+)
+from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
 from quorumseal.record.severity import Severity
@@ -34,6 +41,16 @@ make their keys on their own machines, and sign the first policy there.
   quorumseal coordinator init acme --product widget \\
     --signer alice=engineering --signer bob=security --signer carol=release \\
     --address coordinator.acme.example"""
+
+
+class Options(CommandOptions, DataDirOption, LayoutOptions):
+    """The options of ``quorumseal coordinator init``."""
+
+    organization: str
+    product: list[str]
+    signer: list[tuple[str, set[str]]]
+    policy: str | None
+    demo: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -55,20 +72,20 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--demo", action="store_true", help=SUPPRESS)
 
 
-def run(arguments: Namespace) -> int:
-    policy_file = _choose_policy_file(arguments)
+def run(options: Options) -> int:
+    policy_file = _choose_policy_file(options)
     organisation, _ = read_founders(policy_file)
-    if organisation != arguments.organization:
-        reason = f"{shell_quote(arguments.policy)} is for {organisation}, not for {arguments.organization}"
+    if options.policy is not None and organisation != options.organization:
+        reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
     with (
-        in_directory(arguments.data_dir) as directory,
-        making_directory(directory, organisation, read_layout(arguments)) as settings,
+        in_directory(options.data_dir) as directory,
+        making_directory(directory, organisation, read_layout(options)) as settings,
     ):
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, offer_founding(transaction, settings))
-    if arguments.json:
+    if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
         print_json(
             {
@@ -83,17 +100,17 @@ def run(arguments: Namespace) -> int:
     return ExitCode.DONE
 
 
-def _choose_policy_file(arguments: Namespace) -> str:
-    if arguments.policy is not None and not (arguments.product or arguments.signer or arguments.demo):
-        return read_policy_file(arguments.policy)
-    if arguments.policy is not None or not (arguments.product and arguments.signer):
+def _choose_policy_file(options: Options) -> str:
+    if options.policy is not None and not (options.product or options.signer or options.demo):
+        return read_policy_file(options.policy)
+    if options.policy is not None or not (options.product and options.signer):
         reason = "It takes --product and a --signer for each founder, or else only --policy"
         raise UserFacingError("usage.arguments", reason, "For an example: quorumseal coordinator init --help")
     roles_of: dict[str, set[str]] = defaultdict(set)
-    for name, roles in arguments.signer:
+    for name, roles in options.signer:
         roles_of[name] |= roles
-    products = list(dict.fromkeys(arguments.product))
-    return suggest_policy_file(arguments.organization, products, roles_of, demo=arguments.demo)
+    products = list(dict.fromkeys(options.product))
+    return suggest_policy_file(options.organization, products, roles_of, demo=options.demo)
 
 
 def _read_signer(text: str) -> tuple[str, set[str]]:

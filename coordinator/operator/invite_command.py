@@ -2,7 +2,7 @@
 """``quorumseal coordinator invite``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from contextlib import closing
 from typing import Final
 
@@ -13,13 +13,14 @@ from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     POLICY_FILE,
     CoordinatorSettings,
+    DataDirOption,
     add_directory_option,
     in_directory,
     read_settings,
 )
 from coordinator.storage.storage import Storage
 from quorumseal.cli.command_table import import_part
-from quorumseal.cli.options import read_name
+from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
@@ -32,6 +33,15 @@ earlier invitation, and the coordinator may run meanwhile.
 Whoever joins can read the log. Only the root can give them a role."""
 
 
+class Options(CommandOptions, DataDirOption):
+    """The options of ``quorumseal coordinator invite``."""
+
+    name: str
+    auditor: bool
+    phone: bool
+    withdraw: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", type=read_name, help="as the policy will name them")
     how = parser.add_mutually_exclusive_group()
@@ -41,16 +51,16 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_directory_option(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with in_directory(arguments.data_dir) as directory:
+def run(options: Options) -> int:
+    with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
         with closing(Storage(settings.database, settings.organisation)) as storage:
-            if arguments.withdraw:
-                _withdraw(storage, arguments.name, as_json=arguments.json)
-            elif arguments.phone:
-                _invite_passkey(settings, storage, arguments.name, as_json=arguments.json)
+            if options.withdraw:
+                _withdraw(storage, options.name, as_json=options.json)
+            elif options.phone:
+                _invite_passkey(settings, storage, options.name, as_json=options.json)
             else:
-                _invite(settings, storage, arguments.name, auditor=arguments.auditor, as_json=arguments.json)
+                _invite(settings, storage, options.name, auditor=options.auditor, as_json=options.json)
     return ExitCode.DONE
 
 

@@ -3,7 +3,7 @@
 
 import os
 import shutil
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -71,6 +71,16 @@ class DataDirOptions(Frozen):
     passphrase_file: str | None
 
 
+class LayoutOptions:
+    """The options that ``add_layout_options`` adds."""
+
+    address: str | None
+    listen: str | None
+    database: str | None
+    publish_to: str | None
+    passphrase_file: str | None
+
+
 def add_layout_options(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--address",
@@ -90,13 +100,13 @@ def add_layout_options(parser: ArgumentParser) -> None:
     parser.add_argument("--passphrase-file", metavar="FILE", help="lock the log's key with this passphrase")
 
 
-def read_layout(arguments: Namespace) -> DataDirOptions:
+def read_layout(options: LayoutOptions) -> DataDirOptions:
     return DataDirOptions(
-        address=arguments.address,
-        listen=arguments.listen,
-        database=arguments.database,
-        publish_to=arguments.publish_to,
-        passphrase_file=arguments.passphrase_file,
+        address=options.address,
+        listen=options.listen,
+        database=options.database,
+        publish_to=options.publish_to,
+        passphrase_file=options.passphrase_file,
     )
 
 

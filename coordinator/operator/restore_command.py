@@ -3,7 +3,7 @@
 
 import os
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -15,6 +15,7 @@ from coordinator.operator.invitations import direct_members, draw_invitations
 from coordinator.operator.log_proposals import make_log_key, propose_log
 from coordinator.operator.new_data_dir import (
     DataDirOptions,
+    LayoutOptions,
     add_layout_options,
     making_directory,
     open_unused_database,
@@ -40,6 +41,7 @@ from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
     DataDirectory,
+    DataDirOption,
     add_directory_option,
     change_setting,
     in_directory,
@@ -47,6 +49,7 @@ from coordinator.server.settings import (
 )
 from coordinator.storage.engines import address_of
 from coordinator.storage.storage import Storage
+from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
@@ -83,6 +86,15 @@ _RISK: Final = (
 )
 
 
+class Options(CommandOptions, DataDirOption, LayoutOptions):
+    """The options of ``quorumseal coordinator restore``."""
+
+    files: list[str]
+    new_log: bool
+    without: list[str]
+    no_status: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, agents' copies, or status.json")
     choice = parser.add_mutually_exclusive_group()
@@ -103,9 +115,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_directory_option(parser)
 
 
-def run(arguments: Namespace) -> int:
-    files, layout = [*map(Path, arguments.files)], read_layout(arguments)
-    with in_directory(arguments.data_dir) as directory:
+def run(options: Options) -> int:
+    files, layout = [*map(Path, options.files)], read_layout(options)
+    with in_directory(options.data_dir) as directory:
         has_settings = os.path.lexists(directory.settings_file)
         if logs := _backups_and_copies(files):
             organisation = find_organization(logs)
@@ -115,21 +127,21 @@ def run(arguments: Namespace) -> int:
             reason = "A new directory or database needs a backup or a copy of the log, and none was named"
             next_step = "Name one as FILE, or name the coordinator's existing directory with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
-        _require_status_file(arguments, files)
+        _require_status_file(options, files)
         if has_settings:
             settings = _choose_settings(directory, layout, organisation)
-            if arguments.new_log:
-                begun = _begin_in_place(settings, files, no_status=arguments.no_status)
-                _report_new_log(*begun, files, as_json=arguments.json)
+            if options.new_log:
+                begun = _begin_in_place(settings, files, no_status=options.no_status)
+                _report_new_log(*begun, files, as_json=options.json)
             else:
                 _continue_log(
-                    settings, files, arguments.without, no_status=arguments.no_status, as_json=arguments.json
+                    settings, files, options.without, no_status=options.no_status, as_json=options.json
                 )
-        elif arguments.new_log:
+        elif options.new_log:
             begun = _begin_in_new_directory(
-                directory, organisation, layout, files, no_status=arguments.no_status
+                directory, organisation, layout, files, no_status=options.no_status
             )
-            _report_new_log(*begun, files, as_json=arguments.json)
+            _report_new_log(*begun, files, as_json=options.json)
         else:
             named = " ".join(map(shell_quote, _with_status_file(files)))
             raise UserFacingError(
@@ -141,15 +153,17 @@ def run(arguments: Namespace) -> int:
     return ExitCode.DONE
 
 
-def _require_status_file(arguments: Namespace, files: Sequence[Path]) -> None:
+def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     """Refuse to give up entries unless the operator names the status file, or explicitly does without it."""
-    if not (arguments.new_log or arguments.without) or arguments.no_status or any(map(is_status_file, files)):
+    if not (options.new_log or options.without) or options.no_status or any(map(is_status_file, files)):
         return
-    words = [*_with_status_file(files), *(["--new-log"] if arguments.new_log else [])]
-    for option in ("without", "address", "listen", "database", "publish_to", "passphrase_file"):
-        given = getattr(arguments, option) or []
-        for value in given if isinstance(given, list) else [given]:
-            words += [f"--{option.replace('_', '-')}", str(value)]
+    words = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
+    given = [
+        *(("--without", name) for name in options.without),
+        *(("--address", options.address), ("--listen", options.listen), ("--database", options.database)),
+        *(("--publish-to", options.publish_to), ("--passphrase-file", options.passphrase_file)),
+    ]
+    words += [word for option, value in given if value for word in (option, value)]
     raise UserFacingError(
         "usage.arguments",
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",

@@ -2,7 +2,7 @@
 """``quorumseal coordinator rotate-key``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from contextlib import closing
 from pathlib import Path
 from typing import Final
@@ -11,12 +11,14 @@ from coordinator.operator.log_proposals import make_log_key, propose_log
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
+    DataDirOption,
     add_directory_option,
     change_setting,
     in_directory,
     read_settings,
 )
 from coordinator.storage.storage import Storage
+from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
@@ -34,6 +36,12 @@ The first run makes a key, and proposes it to the root. Once the root has
 signed, the new key signs, and a second run takes the old one out of use."""
 
 
+class Options(CommandOptions, DataDirOption):
+    """The options of ``quorumseal coordinator rotate-key``."""
+
+    key: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--key", metavar="SOURCE", help="take this Ed25519 key: a file, or ssh-agent:SHA256:…"
@@ -41,18 +49,18 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_directory_option(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with in_directory(arguments.data_dir) as directory:
+def run(options: Options) -> int:
+    with in_directory(options.data_dir) as directory:
         settings = read_settings(directory)
         with closing(Storage(settings.database, settings.organisation)) as storage:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
                 reason = "The root has not yet signed the first policy of this log"
                 raise UserFacingError("coordinator.not_founded", reason, "Run this again once it has.")
-            if len(keys) > 1 and keys[-1] == state.policy.log.key and arguments.key is None:
-                _retire(settings, as_json=arguments.json)
+            if len(keys) > 1 and keys[-1] == state.policy.log.key and options.key is None:
+                _retire(settings, as_json=options.json)
             else:
-                _propose(settings, storage, state, arguments.key, as_json=arguments.json)
+                _propose(settings, storage, state, options.key, as_json=options.json)
     return ExitCode.DONE
 
 

@@ -7,12 +7,19 @@ import logging
 import signal
 import sys
 import time
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import TYPE_CHECKING, Final
 
 from coordinator.process.logging_setup import configure_logging
-from coordinator.server.settings import CoordinatorSettings, add_directory_option, in_directory, read_settings
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    DataDirOption,
+    add_directory_option,
+    in_directory,
+    read_settings,
+)
 from coordinator.server.systemd import notify_systemd
+from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
@@ -32,13 +39,17 @@ _SECONDS_BETWEEN_LOOKS: Final = 0.1
 _log = logging.getLogger(__name__)
 
 
+class Options(CommandOptions, DataDirOption):
+    """The options of ``quorumseal coordinator run``."""
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_directory_option(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with in_directory(arguments.data_dir) as directory:
-        return _serve(read_settings(directory), as_json=arguments.json)
+def run(options: Options) -> int:
+    with in_directory(options.data_dir) as directory:
+        return _serve(read_settings(directory), as_json=options.json)
 
 
 def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:

@@ -9,13 +9,14 @@ import signal
 import subprocess
 import sys
 import tempfile
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, NoReturn, TextIO
 
-from quorumseal.cli.prompts import can_ask
+from quorumseal.cli.options import CommandOptions
+from quorumseal.cli.prompts import YesOption, can_ask
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import reading
@@ -38,25 +39,31 @@ _MAX_SECONDS_TO_END: Final = 10
 _SECONDS_BETWEEN_LOOKS: Final = 0.05
 
 
+class Options(CommandOptions, YesOption):
+    """The options of ``quorumseal try``."""
+
+    file: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("file", nargs="?", metavar="FILE", help="default: an example")
     parser.add_argument("--yes", action="store_true", help="play all three without you")
 
 
-def run(arguments: Namespace) -> int:
-    if arguments.file is not None:
-        with reading(arguments.file):
-            os.stat(arguments.file)  # noqa: PTH116 - pathlib takes "" for the present directory
+def run(options: Options) -> int:
+    if options.file is not None:
+        with reading(options.file):
+            os.stat(options.file)  # noqa: PTH116 - pathlib takes "" for the present directory
     for closed in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(closed, _interrupt)
-    stream = sys.stderr if arguments.json else sys.stdout
+    stream = sys.stderr if options.json else sys.stdout
     with _keeping_only_on_success() as kept:
-        file = Path(arguments.file).absolute() if arguments.file else kept / "widget-1.0.txt"
-        if not arguments.file:
+        file = Path(options.file).absolute() if options.file else kept / "widget-1.0.txt"
+        if not options.file:
             file.write_text("hello\n")
         product, version = name_release(file.name)
         with tempfile.TemporaryDirectory(dir=kept) as machines, ExitStack() as processes:
-            demo = _Demo(Path(machines), processes, stream, is_played=can_ask() and not arguments.yes)
+            demo = _Demo(Path(machines), processes, stream, is_played=can_ask() and not options.yes)
             demo.found(product)
             demo.release(f"{product}@{version}", file, kept)
             (bundle,) = kept.glob("*.quorumseal.json")
@@ -64,7 +71,7 @@ def run(arguments: Namespace) -> int:
             words = ["verify", str(file), "--bundle", str(bundle), "--trust", str(trust), "--allow-demo"]
             demo.verify(file, words)
     verify = f"quorumseal {' '.join(map(shell_quote, words))}"
-    if arguments.json:
+    if options.json:
         print_json({"done": True, "directory": str(kept), "bundle": str(bundle), "verify": verify})
     else:
         _draw_end(Screen(stream), f"{product} {version}", verify)

@@ -66,6 +66,12 @@ def in_directory(option: str | None) -> Iterator[DataDirectory]:
         raise
 
 
+class DataDirOption:
+    """The option that ``add_directory_option`` adds."""
+
+    data_dir: str | None
+
+
 def add_directory_option(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--data-dir", metavar="DIR", help=f"default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY}"

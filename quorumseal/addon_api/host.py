@@ -3,13 +3,14 @@
 
 import logging
 import threading
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from importlib import import_module
 from pathlib import Path
 from typing import Final, Protocol
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -76,8 +77,8 @@ def add_host_options(parser: ArgumentParser) -> None:
     import_module(_AGENT_HOST).add_host_options(parser)
 
 
-def open_host(arguments: Namespace) -> AbstractContextManager[AgentHost]:
-    opened: AbstractContextManager[AgentHost] = import_module(_AGENT_HOST).open_host(arguments)
+def open_host(options: AgentOptions) -> AbstractContextManager[AgentHost]:
+    opened: AbstractContextManager[AgentHost] = import_module(_AGENT_HOST).open_host(options)
     return opened
 
 

@@ -3,13 +3,14 @@
 
 import os
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.diagnostics import DiagnosticResult, refused, wrong
+from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain
 from quorumseal.record.severity import Severity
@@ -51,16 +52,22 @@ _COORDINATOR: Final = _Program(
 )
 
 
+class Options(HomeOption):
+    """The options of ``quorumseal doctor``."""
+
+    data_dir: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--home", metavar="DIR", help="examine the agent in this home")
     which.add_argument("--data-dir", metavar="DIR", help="examine the coordinator in this directory")
 
 
-def run(arguments: Namespace) -> int:
-    examined = {program.name: _examine(program, directory) for program, directory in _find(arguments)}
+def run(options: Options) -> int:
+    examined = {program.name: _examine(program, directory) for program, directory in _find(options)}
     healthy = all(result.mark is not Severity.CRITICAL for found in examined.values() for result in found)
-    if arguments.json:
+    if options.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
     else:
         for name, found in examined.items():
@@ -68,11 +75,11 @@ def run(arguments: Namespace) -> int:
     return ExitCode.DONE if healthy else ExitCode.REFUSED
 
 
-def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
-    if arguments.home:
-        return [(_AGENT, Path(arguments.home))]
-    if arguments.data_dir:
-        return [(_COORDINATOR, Path(arguments.data_dir))]
+def _find(options: Options) -> list[tuple[_Program, Path]]:
+    if options.home:
+        return [(_AGENT, Path(options.home))]
+    if options.data_dir:
+        return [(_COORDINATOR, Path(options.data_dir))]
     usual = [(program, program.usual_directory) for program in (_COORDINATOR, _AGENT)]
     if found := [
         (program, directory)

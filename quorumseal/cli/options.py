@@ -15,6 +15,37 @@ from quorumseal.terminal.untrusted_text import shell_quote
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
 
 
+class CommandOptions:
+    """The options that every command has. Each command's ``Options`` class extends this class.
+
+    ``argparse`` sets the attributes, so an options class consists only of annotations. A test checks that
+    they match the command's parser. ``typed`` holds the arguments that followed ``quorumseal``, so that an
+    error can suggest the same command with another option.
+    """
+
+    json: bool
+    typed: tuple[str, ...]
+
+
+class HomeOption(CommandOptions):
+    """The ``--home`` option, which selects the agent home directory."""
+
+    home: str | None
+
+
+class AgentOptions(HomeOption):
+    """The options that open an agent. ``source`` (``--from``) and ``out`` name air-gap transfer files."""
+
+    source: str | None
+    out: str | None
+
+
+class AtOption:
+    """The option that ``add_at_option`` adds."""
+
+    at: datetime | None
+
+
 def add_at_option(parser: ArgumentParser) -> None:
     parser.add_argument("--at", type=_read_time, metavar="TIME", help="judge as of this time, not of now")
 
@@ -39,6 +70,14 @@ def _read_time(text: str) -> datetime:
         if re.fullmatch(_RFC_3339, text.upper(), re.ASCII):
             return datetime.fromisoformat(text.upper()).astimezone(UTC)
     raise ArgumentTypeError("write a time like 2027-01-04T09:00:00Z")
+
+
+class DiffOptions:
+    """The options that ``add_diff_options`` adds."""
+
+    diff: bool
+    html: bool
+    repository: str | None
 
 
 def add_diff_options(parser: ArgumentParser) -> None:

@@ -13,6 +13,12 @@ from quorumseal.system.files import read_bytes
 _MAX_PASSPHRASE_BYTES: Final = 4096
 
 
+class YesOption:
+    """The option that ``add_yes_option`` adds."""
+
+    yes: bool
+
+
 def add_yes_option(parser: ArgumentParser) -> None:
     parser.add_argument("--yes", action="store_true", help="do not ask; it overrides no warning")
 

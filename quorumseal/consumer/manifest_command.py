@@ -2,7 +2,6 @@
 """``quorumseal verify --manifest``: one answer for people, for programs, and for a pipeline's test report."""
 
 import sys
-from argparse import Namespace
 from collections.abc import Sequence
 from datetime import datetime
 from html import escape
@@ -33,24 +32,29 @@ _GRAVEST_FIRST: Final = (
 _Results: TypeAlias = Sequence[tuple[ManifestEntry, Result]]
 
 
-def run_manifest(arguments: Namespace, options: VerifyOptions) -> int:
-    if arguments.paths or arguments.explain:
-        reason = "--manifest takes neither paths nor --explain"
-        raise UserFacingError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
-    listed = read_manifest(arguments.manifest, arguments.trust, options)
+def run_manifest(
+    manifest: str,
+    trust: str | None,
+    options: VerifyOptions,
+    *,
+    junit: str | None,
+    at_option: datetime | None,
+    as_json: bool,
+) -> int:
+    listed = read_manifest(manifest, trust, options)
     results = verify_manifest(listed, progress_meter("Hashing"))
     refused = [(entry, result) for entry, result in results if isinstance(result, UserFacingError)]
     verified = [(entry, result) for entry, result in results if isinstance(result, VerificationResult)]
     warnings = [
         *dict.fromkeys(text for _, each in results for text in each.warnings),
-        *at_warnings(arguments.at),
+        *at_warnings(at_option),
     ]
     codes = (error.code for _, error in refused)
     code = min(codes, key=lambda each: _GRAVEST_FIRST.index(exit_code_of(each)), default=None)
 
-    if arguments.junit is not None:
-        replace_file(arguments.junit, _junit_xml(results).encode())
-    if arguments.json:
+    if junit is not None:
+        replace_file(junit, _junit_xml(results).encode())
+    if as_json:
         rows = [{"path": entry.path, **_result_json(result)} for entry, result in results]
         print_json({"verified": not refused, "code": code, "artifacts": rows, "warnings": warnings})
     elif refused:

@@ -2,11 +2,11 @@
 """``quorumseal verify``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.cli.options import add_at_option, at_warnings
+from quorumseal.cli.options import AtOption, CommandOptions, add_at_option, at_warnings
 from quorumseal.consumer.verification import VerifyOptions, verify_image, verify_paths
 from quorumseal.consumer.verified_screen import (
     draw_grounds,
@@ -28,6 +28,27 @@ are found beside the first path. Only exit code 0 means that you may use them.
 
 Exit codes: 0 verified, 1 a defect, 2 wrong usage or an unreadable file,
 3 refused, 4 revoked, held or lapsed, 6 a break-glass, 7 cannot tell now."""
+
+
+class Options(CommandOptions, AtOption):
+    """The options of ``quorumseal verify``."""
+
+    paths: list[str]
+    image: str | None
+    trust: str | None
+    bundle: str | None
+    status: str | None
+    product: str | None
+    version: str | None
+    renamed: bool
+    allow_break_glass: bool
+    allow_demo: bool
+    platform_signed: bool
+    offline: bool
+    require_timestamp: str | None
+    manifest: str | None
+    junit: str | None
+    explain: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -52,55 +73,67 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--explain", action="store_true", help="also show digests and keys")
 
 
-def run(arguments: Namespace) -> int:
-    if arguments.junit is not None:
-        if arguments.manifest is None:
+def run(options: Options) -> int:
+    if options.junit is not None:
+        if options.manifest is None:
             raise UserFacingError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
-        remove_file(arguments.junit)  # no green report may outlive a run that fails
-    options = VerifyOptions(
-        bundle=arguments.bundle,
-        status=arguments.status,
-        product=arguments.product,
-        version=arguments.version,
-        renamed=arguments.renamed,
-        allow_break_glass=arguments.allow_break_glass,
-        allow_demo=arguments.allow_demo,
-        offline=arguments.offline,
-        require_timestamp=arguments.require_timestamp,
-        platform_signed=arguments.platform_signed,
-        at=arguments.at or datetime.now(UTC),
+        remove_file(options.junit)  # no green report may outlive a run that fails
+    verify_options = VerifyOptions(
+        bundle=options.bundle,
+        status=options.status,
+        product=options.product,
+        version=options.version,
+        renamed=options.renamed,
+        allow_break_glass=options.allow_break_glass,
+        allow_demo=options.allow_demo,
+        offline=options.offline,
+        require_timestamp=options.require_timestamp,
+        platform_signed=options.platform_signed,
+        at=options.at or datetime.now(UTC),
     )
-    if arguments.image is not None and (arguments.paths or arguments.manifest is not None):
+    if options.image is not None and (options.paths or options.manifest is not None):
         raise UserFacingError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
-    if arguments.platform_signed and (arguments.image is not None or arguments.manifest is not None):
+    if options.platform_signed and (options.image is not None or options.manifest is not None):
         raise UserFacingError(
             "usage.arguments", "--platform-signed is for paths", "Name the files or their directory."
         )
-    if arguments.manifest is not None:
+    if options.manifest is not None:
+        if options.paths or options.explain:
+            reason = "--manifest takes neither paths nor --explain"
+            raise UserFacingError(
+                "usage.arguments", reason, "Put the files into the list, or verify them apart."
+            )
         from quorumseal.consumer.manifest_command import run_manifest
 
-        return run_manifest(arguments, options)
-    if arguments.trust is None:
+        return run_manifest(
+            options.manifest,
+            options.trust,
+            verify_options,
+            junit=options.junit,
+            at_option=options.at,
+            as_json=options.json,
+        )
+    if options.trust is None:
         next_step = "Get the organization's trust.json once, from a source that you trust, and add --trust."
         raise UserFacingError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
-        if arguments.image is not None:
-            verified = verify_image(arguments.image, arguments.trust, options)
+        if options.image is not None:
+            verified = verify_image(options.image, options.trust, verify_options)
         else:
-            verified = verify_paths(arguments.paths, arguments.trust, options, progress_meter("Hashing"))
+            verified = verify_paths(options.paths, options.trust, verify_options, progress_meter("Hashing"))
     except UserFacingError as error:
-        error.warnings += at_warnings(arguments.at)
+        error.warnings += at_warnings(options.at)
         raise
-    warnings = (*verified.warnings, *at_warnings(arguments.at))
-    if arguments.json:
+    warnings = (*verified.warnings, *at_warnings(options.at))
+    if options.json:
         print_json({**verified_json(verified), "files": files_json(verified), "warnings": warnings})
         return ExitCode.DONE
     screen = Screen(sys.stdout)
-    draw_verified(screen, verified, arguments.paths or [arguments.image])
-    if arguments.explain:
+    draw_verified(screen, verified, options.paths if options.image is None else [options.image])
+    if options.explain:
         draw_grounds(screen, verified)
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
-    screen.say(*revocations_line(verified.known, at=options.at))
+    screen.say(*revocations_line(verified.known, at=verify_options.at))
     return ExitCode.DONE

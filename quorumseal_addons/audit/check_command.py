@@ -2,7 +2,7 @@
 """``quorumseal audit check``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from datetime import UTC, datetime
 from typing import Final
 
@@ -12,7 +12,9 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.audit.log_source import (
+    AgainstOption,
     LogSource,
+    SourceOptions,
     add_against_option,
     add_source_options,
     compare_with,
@@ -32,21 +34,25 @@ every file again, and compares.
 Exit code 0: nothing to explain; 3: something is; 7: the answer is incomplete."""
 
 
+class Options(SourceOptions, AgainstOption):
+    """The options of ``quorumseal audit check``."""
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_source_options(parser, as_option=False)
     add_against_option(parser)
 
 
-def run(arguments: Namespace) -> int:
-    source = LogSource.of(arguments)
-    with open_audit(source, arguments) as audit:
+def run(options: Options) -> int:
+    source = LogSource.of(options)
+    with open_audit(source, options) as audit:
         defects, summary = _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
-        agree = compare_with(audit, arguments.against)
-        if summary is None or arguments.against:
+        agree = compare_with(audit, options.against)
+        if summary is None or options.against:
             summary = summarise(audit)
         code = ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
         code = ExitCode.REFUSED if defects or summary.count else code
-        if arguments.json:
+        if options.json:
             print_json(
                 {"done": code is ExitCode.DONE, "pack_defects": defects, **summary_json(summary, audit)}
             )
@@ -61,12 +67,12 @@ def run(arguments: Namespace) -> int:
     elif defects == []:
         screen.say(Severity.PROVED, "Every file of the pack follows from its log")
     if agree:
-        others = names_text(map(shell_quote, arguments.against))
+        others = names_text(map(shell_quote, options.against))
         screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log")
     draw_limits(screen)
     screen.line()
     if audit.forks:
-        against = "".join(f" --against {shell_quote(each)}" for each in arguments.against)
+        against = "".join(f" --against {shell_quote(each)}" for each in options.against)
         screen.command("Keep the proof of the fork:", source.command(f"export fork-pack{against}"))
     else:
         screen.command("See all releases:", source.command("query releases"))

@@ -3,7 +3,7 @@
 
 import os
 import sys
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -17,7 +17,9 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.audit.jsonl_export import follow_log, write_entries
 from quorumseal_addons.audit.log_source import (
+    AgainstOption,
     LogSource,
+    SourceOptions,
     add_against_option,
     add_source_options,
     compare_with,
@@ -26,7 +28,7 @@ from quorumseal_addons.audit.log_source import (
 from quorumseal_addons.audit.log_verification.consistency import judge_forks
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
-from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, add_size_option, write_pack
+from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, SizeOption, add_size_option, write_pack
 from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, verdict_of
 from quorumseal_addons.audit.screens import draw_reach
 
@@ -36,6 +38,16 @@ people wrote and found, bundles, records, tables and pages.  Whoever has a
 trust file can check it offline.  It may name open holes: share it with care.
 
 With --entries or --follow it writes entries as lines of JSON instead."""
+
+
+class Options(SourceOptions, AgainstOption, SizeOption):
+    """The options of ``quorumseal audit export``."""
+
+    directory: str | None
+    sample: str | None
+    entries: bool
+    follow: bool
+    position: int
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -57,30 +69,30 @@ def _read_position(text: str) -> int:
     return int(text)
 
 
-def run(arguments: Namespace) -> int:
-    source, wants_lines = LogSource.of(arguments), arguments.entries or arguments.follow
-    if wants_lines == (arguments.directory is not None):
+def run(options: Options) -> int:
+    source, wants_lines = LogSource.of(options), options.entries or options.follow
+    if wants_lines == (options.directory is not None):
         reason = "audit export writes either a pack or lines of JSON"
         raise UserFacingError(
             "usage.arguments", reason, "Name a new directory, or add --entries or --follow."
         )
-    if wants_lines:
-        return _stream(source, arguments)
-    directory: str = arguments.directory
+    if options.directory is None:
+        return _stream(source, options)
+    directory = options.directory
     if os.path.lexists(directory):
         raise UserFacingError(
             "usage.file", f"{shell_quote(directory)} exists already", "Name a new directory."
         )
-    seed = arguments.sample
+    seed = options.sample
     if seed is not None and not seed.isprintable():
         raise UserFacingError("usage.arguments", "A seed is one line of text", "Write it plainly.")
-    with open_audit(source, arguments) as audit:
-        compare_with(audit, arguments.against)
+    with open_audit(source, options) as audit:
+        compare_with(audit, options.against)
         # Whoever checks a pack has only the pack, so it says nothing that rests on other files, or on today.
         packed = AuditContext(audit.replay, audit.period, audit.fetch)
         judge_forks(packed, audit.forks.values(), "this copy")
         summary = _write(
-            packed, None if seed is None else SampleSpec(seed=seed, size=arguments.size), directory
+            packed, None if seed is None else SampleSpec(seed=seed, size=options.size), directory
         )
         packed.doubts += audit.doubts
         packed.doubts += [
@@ -88,27 +100,27 @@ def run(arguments: Namespace) -> int:
             for violation in audit.breaches
             if violation not in packed.breaches
         ]
-        if arguments.json:
+        if options.json:
             print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
         else:
             _draw(Screen(sys.stdout), summary, packed, directory, source)
     return ExitCode.DONE
 
 
-def _stream(source: LogSource, arguments: Namespace) -> int:
-    if source.period.since or source.period.until or (arguments.follow and source.copy):
+def _stream(source: LogSource, options: Options) -> int:
+    if source.period.since or source.period.until or (options.follow and source.copy):
         reason = "Entries go by position and not by time, and a file cannot be followed"
         raise UserFacingError("usage.arguments", reason, "Use --position; or --entries with a file.")
-    position: int = arguments.position
-    if arguments.follow:
-        with open_host(arguments) as host:
+    position: int = options.position
+    if options.follow:
+        with open_host(options) as host:
             follow_log(host, position)
     elif source.copy is None:
-        with open_host(arguments) as host, host.log() as (state, history):
+        with open_host(options) as host, host.log() as (state, history):
             _check_position(position, state.size)
             write_entries(host.entries(position), position, history)
     else:
-        with open_audit(source, arguments) as audit:
+        with open_audit(source, options) as audit:
             _check_position(position, audit.state.size)
             write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
     return ExitCode.DONE

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where an audit gets its log: from the auditor's own agent, or from a file with a trust file."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
 from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
+from quorumseal.cli.options import AgentOptions
 from quorumseal.consumer.trust_context import read_trust_file
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
 from quorumseal.frozen import Frozen, instant_text
@@ -17,10 +18,17 @@ from quorumseal.wire.transport import LogPage
 from quorumseal_addons.audit.log_verification.consistency import compare_copy, compare_document, judge_forks
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
-from quorumseal_addons.audit.log_verification.period import Period, add_period_options
+from quorumseal_addons.audit.log_verification.period import Period, PeriodOptions, add_period_options
 from quorumseal_addons.audit.log_verification.replay import Replay
 from quorumseal_addons.audit.log_verification.temporary_store import open_scratch
 from quorumseal_addons.audit.pack import read_manifest, read_pack
+
+
+class SourceOptions(AgentOptions, PeriodOptions):
+    """The options that ``add_source_options`` adds."""
+
+    copy: str | None
+    trust: str | None
 
 
 class LogSource(Frozen):
@@ -33,13 +41,13 @@ class LogSource(Frozen):
     period: Period
 
     @classmethod
-    def of(cls, arguments: Namespace) -> "LogSource":
-        period = Period(since=arguments.since, until=arguments.until)
+    def of(cls, options: SourceOptions) -> "LogSource":
+        period = Period(since=options.since, until=options.until)
         if period.since and period.until and period.until <= period.since:
             raise UserFacingError(
                 "usage.arguments", "That period ends before it begins", "Swap the two dates."
             )
-        return cls(copy=arguments.copy, trust=arguments.trust, home=arguments.home, period=period)
+        return cls(copy=options.copy, trust=options.trust, home=options.home, period=period)
 
     @property
     def is_pack(self) -> bool:
@@ -65,16 +73,22 @@ def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
     add_host_options(parser)
 
 
+class AgainstOption:
+    """The option that ``add_against_option`` adds."""
+
+    against: list[str]
+
+
 def add_against_option(parser: ArgumentParser) -> None:
     about = "compare with another's pack, copy, bundle, status file or proof of a fork"
     parser.add_argument("--against", action="append", default=[], metavar="FILE", help=about)
 
 
 @contextmanager
-def open_audit(source: LogSource, arguments: Namespace) -> Iterator[AuditContext]:
+def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditContext]:
     with ExitStack() as stack:
         if source.copy is None:
-            host = stack.enter_context(open_host(arguments))
+            host = stack.enter_context(open_host(options))
             pinned = read_trust_file(source.trust).root if source.trust else host.pinned
             trouble = _catch_up(host)
             replay = stack.enter_context(_replay(host.copy(), "Your replica", pinned))
@@ -84,7 +98,7 @@ def open_audit(source: LogSource, arguments: Namespace) -> Iterator[AuditContext
             if trouble is not None:
                 _record_trouble(audit, trouble)
         else:
-            pinned = _find_pin(source, arguments)
+            pinned = _find_pin(source, options)
             packed = read_manifest(source.copy).period if source.is_pack else Period()
             period = Period(
                 since=source.period.since or packed.since, until=source.period.until or packed.until
@@ -119,11 +133,11 @@ def _record_trouble(audit: AuditContext, trouble: QuorumsealError) -> None:
         audit.doubts.append(says)
 
 
-def _find_pin(source: LogSource, arguments: Namespace) -> str:
+def _find_pin(source: LogSource, options: SourceOptions) -> str:
     if source.trust is not None:
         return read_trust_file(source.trust).root
     try:
-        with open_host(arguments) as host:
+        with open_host(options) as host:
             return host.pinned
     except QuorumsealError:
         reason = "Anybody can make a log that looks right, so only a trust file says whose this is"

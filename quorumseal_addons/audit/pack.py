@@ -65,6 +65,12 @@ class PackManifest(Document):
     """Whether its maker had the add-on that draws them."""
 
 
+class SizeOption:
+    """The option that ``add_size_option`` adds."""
+
+    size: int
+
+
 def add_size_option(parser: ArgumentParser) -> None:
     parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="of a sample (default: 5)")
 

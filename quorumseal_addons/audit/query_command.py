@@ -2,7 +2,7 @@
 """``quorumseal audit query``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Final
@@ -11,9 +11,9 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal_addons.audit.log_source import LogSource, add_source_options, open_audit
+from quorumseal_addons.audit.log_source import LogSource, SourceOptions, add_source_options, open_audit
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.pack import add_size_option
+from quorumseal_addons.audit.pack import SizeOption, add_size_option
 from quorumseal_addons.audit.queries.catalog import QUESTIONS, SAMPLE, SIGNED
 from quorumseal_addons.audit.queries.keys_report import list_signed
 from quorumseal_addons.audit.queries.releases_report import draw_sample
@@ -32,6 +32,14 @@ ABOUT: Final = "Answers one question from the replayed log.\n\n" + "\n".join(
 )
 
 
+class Options(SourceOptions, SizeOption):
+    """The options of ``quorumseal audit query``."""
+
+    question: str
+    word: str | None
+    csv: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("question", choices=_TOPICS, metavar="QUESTION", help="one of those above")
     parser.add_argument("word", nargs="?", metavar="WORD", help="a name or a key's fingerprint; or a seed")
@@ -40,22 +48,22 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_source_options(parser, as_option=True)
 
 
-def run(arguments: Namespace) -> int:
-    question, word, source = arguments.question, arguments.word, LogSource.of(arguments)
+def run(options: Options) -> int:
+    question, word, source = options.question, options.word, LogSource.of(options)
     if (word is None) == (question in _WORDS):
         reason = f"audit query {question} " + (
             f"needs a {_WORDS[question]}" if word is None else "takes no more"
         )
         raise UserFacingError("usage.arguments", reason, "See:", command="quorumseal audit query --help")
-    if arguments.csv and arguments.json:
+    if options.csv and options.json:
         raise UserFacingError("usage.arguments", "An answer cannot be both CSV and JSON", "Choose one.")
     topic = _TOPICS[question]
-    with open_audit(source, arguments) as audit:
-        rows = _answer(audit, question, word, arguments.size)
-        if arguments.json:
+    with open_audit(source, options) as audit:
+        rows = _answer(audit, question, word or "", options.size)
+        if options.json:
             listed = [row.to_json() for row in rows]
             print_json({"question": question, **reach_json(audit), "count": len(listed), "rows": listed})
-        elif arguments.csv:
+        elif options.csv:
             sys.stdout.writelines(write_csv(topic.columns.split(), rows))
             draw_reach(Screen(sys.stderr), audit, at=datetime.now(UTC))
         else:

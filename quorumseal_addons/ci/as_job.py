@@ -4,7 +4,6 @@
 import os
 import re
 import sys
-from argparse import Namespace
 from collections.abc import Mapping
 from typing import Final
 
@@ -24,21 +23,31 @@ _MAX_TOKEN_BYTES: Final = 7000
 """gRPC drops headers of 8 KiB."""
 
 
-def ask_as_job(arguments: Namespace, artifacts: tuple[Subject, ...], evidence: Mapping[str, bytes]) -> None:
-    (product, version), download = arguments.release, arguments.download
+def ask_as_job(
+    release: tuple[str, str],
+    artifacts: tuple[Subject, ...],
+    evidence: Mapping[str, bytes],
+    *,
+    download: str | None,
+    address: str | None,
+    as_json: bool,
+) -> None:
+    """Send a CI job's request to the coordinator at ``address``. If that is None, only print the audience."""
+    product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
     ask = JobRequestParams(
         product=product, version=version, artifacts=artifacts, evidence=digests, download=download
     )
-    if not arguments.print_audience:
+    if address is not None:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
-        _send(
-            arguments.as_job, ask, StartForJobRequest(artifacts=listed, evidence=evidence, download=download)
-        )
+        message = StartForJobRequest(artifacts=listed, evidence=evidence)
+        if download is not None:
+            message.download = download
+        _send(address, ask, message)
     screen = Screen(sys.stdout)
-    if arguments.json:
+    if as_json:
         print_json({"done": True, "audience": ask.audience})
-    elif arguments.print_audience:
+    elif address is None:
         sys.stdout.write(f"{ask.audience}\n")
     else:
         screen.say(Severity.WAITING, f"The coordinator has this job's request for {product} {version}.")

@@ -2,11 +2,12 @@
 """``quorumseal export approvals``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+from quorumseal.cli.options import CommandOptions
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
 from quorumseal.consumer.verification import directory_of
@@ -37,6 +38,16 @@ ssh-keygen can check. For those tools one approval is enough.
     --to approvals"""
 
 
+class Options(CommandOptions):
+    """The options of ``quorumseal export approvals``."""
+
+    bundle: str
+    trust: str
+    status: str | None
+    to: str
+    allow_demo: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("bundle", metavar="BUNDLE", help="the release's PRODUCT@VERSION.quorumseal.json")
@@ -46,14 +57,14 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--allow-demo", action="store_true", help="accept what quorumseal try has released")
 
 
-def run(arguments: Namespace) -> int:
-    at, directory = datetime.now(UTC), arguments.to
-    trust_context = gather_knowledge(arguments.trust, arguments.status, offline=False)
-    trust_context = add_status_beside(trust_context, directory_of(arguments.bundle))
-    ceremony, approvals = _open(arguments.bundle, trust_context, allow_demo=arguments.allow_demo, at=at)
+def run(options: Options) -> int:
+    at, directory = datetime.now(UTC), options.to
+    trust_context = gather_knowledge(options.trust, options.status, offline=False)
+    trust_context = add_status_beside(trust_context, directory_of(options.bundle))
+    ceremony, approvals = _open(options.bundle, trust_context, allow_demo=options.allow_demo, at=at)
     _write(directory, approvals)
     commands = {approval.signer: _commands(approval, directory, ceremony.request) for approval in approvals}
-    if arguments.json:
+    if options.json:
         rows = [
             {"signer": approval.signer, "key": approval.key.id, **commands[approval.signer]}
             for approval in approvals

@@ -2,13 +2,13 @@
 """``quorumseal export policy``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, NoReturn
 
 from quorumseal.addon_api.host import add_host_options, open_host
-from quorumseal.cli.options import read_name
+from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import gather_knowledge
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, require
@@ -37,6 +37,20 @@ _COMPARING_NAMES: Final = {"openshift": write_openshift_policy, "podman": write_
 """They know no quorum: they demand the release key, and compare the image's name with the signed one."""
 
 
+class Options(AgentOptions):
+    """The options of ``quorumseal export policy``."""
+
+    tool: str
+    product: str
+    images: list[str]
+    to: str
+    release_key: bool
+    any_tag: bool
+    mirror_of: str | None
+    trust: str | None
+    status: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("tool", choices=["cosign", "kyverno", *_COMPARING_NAMES], metavar="TOOL", help="%(choices)s")
@@ -53,26 +67,26 @@ def add_arguments(parser: ArgumentParser) -> None:
         add_host_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    tool, images = arguments.tool, [*map(_read_repository, arguments.images)]
+def run(options: Options) -> int:
+    tool, images = options.tool, [*map(_read_repository, options.images)]
     if (tool == "cosign") == bool(images):
         _refuse("cosign's script is told the image when it runs" if images else f"{tool} needs a repository")
-    if tool not in _COMPARING_NAMES and (arguments.any_tag or arguments.mirror_of):
+    if tool not in _COMPARING_NAMES and (options.any_tag or options.mirror_of):
         _refuse(f"{tool} compares no names, so it takes neither --any-tag nor --mirror-of")
-    mirror_of = arguments.mirror_of and _read_repository(arguments.mirror_of)
-    organisation, policy, blocked = _read_policy(arguments)
-    by_release_key = arguments.release_key or tool in _COMPARING_NAMES
-    requirement = make_demand(organisation, policy, arguments.product, blocked, by_release_key=by_release_key)
+    mirror_of = options.mirror_of and _read_repository(options.mirror_of)
+    organisation, policy, blocked = _read_policy(options)
+    by_release_key = options.release_key or tool in _COMPARING_NAMES
+    requirement = make_demand(organisation, policy, options.product, blocked, by_release_key=by_release_key)
     if tool in _COMPARING_NAMES:
-        text = _COMPARING_NAMES[tool](requirement, images, any_tag=arguments.any_tag, mirror_of=mirror_of)
+        text = _COMPARING_NAMES[tool](requirement, images, any_tag=options.any_tag, mirror_of=mirror_of)
     else:
         text = write_kyverno_policy(requirement, images) if images else write_cosign_script(requirement)
-    replace_file(arguments.to, text.encode())
-    if arguments.json:
+    replace_file(options.to, text.encode())
+    if options.json:
         renew = instant_text(policy.expires)
-        print_json({"done": True, "file": arguments.to, "policy": policy.digest, "renew": renew})
+        print_json({"done": True, "file": options.to, "policy": policy.digest, "renew": renew})
     else:
-        _draw(requirement, tool, arguments.to)
+        _draw(requirement, tool, options.to)
     return ExitCode.DONE
 
 
@@ -94,18 +108,18 @@ def _read_repository(text: str) -> str:
     return str(reference)
 
 
-def _read_policy(arguments: Namespace) -> tuple[str, Policy, frozenset[str]]:
+def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
     """Return the organization's name, the policy in force, and the keys that are blocked."""
-    if arguments.trust is None:
-        if arguments.status is not None:
+    if options.trust is None:
+        if options.status is not None:
             _refuse("--status needs --trust")
-        if "home" not in arguments:
+        if not hasattr(options, "home"):
             _refuse("No agent is installed, so it needs --trust")
-        with open_host(arguments) as host, host.log() as (state, _):
+        with open_host(options) as host, host.log() as (state, _):
             return state.root.organisation, state.policy, state.blocked
-    trust_context, at = gather_knowledge(arguments.trust, arguments.status, offline=False), datetime.now(UTC)
+    trust_context, at = gather_knowledge(options.trust, options.status, offline=False), datetime.now(UTC)
     with explaining(
-        organisation=trust_context.trust.organisation, document=arguments.status or "status", now=at
+        organisation=trust_context.trust.organisation, document=options.status or "status", now=at
     ):
         if trust_context.status is None:
             raise QuorumsealError("status.missing")

@@ -5,12 +5,12 @@ import os
 import re
 import sys
 import time
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.options import add_diff_options
+from quorumseal.cli.options import CommandOptions, DiffOptions, add_diff_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.record.findings import Finding
@@ -37,6 +37,13 @@ _NOT_CLEARED: Final = "No known sign of attack. No program judged what the code 
 _MAX_SECONDS: Final = 900
 
 
+class Options(CommandOptions, DiffOptions):
+    """The options of ``quorumseal compare``."""
+
+    old: str | None
+    new: str
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("old", nargs="?", metavar="OLD", help="the artifact before; without it, everything counts as new")
@@ -44,54 +51,54 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_diff_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    names = [name for name in (arguments.old, arguments.new) if name is not None]
+def run(options: Options) -> int:
+    names = [name for name in (options.old, options.new) if name is not None]
     images, until = [*filter(_is_image, names)], time.monotonic() + _MAX_SECONDS
-    wants_diff = arguments.diff or arguments.html
-    if images and (images != names or arguments.repository or wants_diff):
+    wants_diff = options.diff or options.html
+    if images and (images != names or options.repository or wants_diff):
         reason = "An image in a registry is compared only with another one there, and not line by line"
         command = "skopeo copy docker://IMAGE docker-archive:FILE"
         raise UserFacingError("usage.arguments", reason, "Save it as a file:", command=command)
     if wants_diff:
-        return _show_change(names, arguments, until)
-    findings = _compare_images(names, until) if images else _compare_files(names, arguments.repository, until)
+        return _show_change(names, options, until)
+    findings = _compare_images(names, until) if images else _compare_files(names, options.repository, until)
     findings = sorted([*findings, *list_sandbox_findings()], key=lambda finding: finding.mark.rank)
     warnings = [each for each in findings if each.is_warning]
-    if arguments.json:
+    if options.json:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})
     else:
         screen = Screen(sys.stdout)
-        screen.say(*_describe(warnings, as_name(Path(arguments.new).name)))
+        screen.say(*_describe(warnings, as_name(Path(options.new).name)))
         draw_unsigned_findings(screen, findings)
-        screen.command("See every name:", _again(arguments, "--json"))
+        screen.command("See every name:", _again(options, "--json"))
         if not images:
-            screen.command("Read the change:", _again(arguments, "--diff"))
+            screen.command("Read the change:", _again(options, "--diff"))
     return ExitCode.REFUSED if warnings else ExitCode.DONE
 
 
-def _again(arguments: Namespace, option: str) -> str:
-    return " ".join(["quorumseal compare", option, *map(shell_quote, arguments.typed[1:])])
+def _again(options: Options, option: str) -> str:
+    return " ".join(["quorumseal compare", option, *map(shell_quote, options.typed[1:])])
 
 
-def _show_change(paths: Sequence[str], arguments: Namespace, until: float) -> int:
+def _show_change(paths: Sequence[str], options: Options, until: float) -> int:
     from quorumseal.addon_api.diffs import DiffFormat, show_diff
     from quorumseal_addons.inspect.diff.packages import read_files
     from quorumseal_addons.inspect.diff.screen import draw_in_form
 
     change = read_files(
-        paths, read_source_files(arguments.repository) if arguments.repository else None, until=until
+        paths, read_source_files(options.repository) if options.repository else None, until=until
     )
-    form = DiffFormat.asked(as_page=arguments.html, as_json=arguments.json)
-    stream = sys.stderr if arguments.json else sys.stdout
+    form = DiffFormat.asked(as_page=options.html, as_json=options.json)
+    stream = sys.stderr if options.json else sys.stdout
     if form is DiffFormat.PAGE:
         Screen(stream).say(*_describe(change.warnings, as_name(Path(paths[-1]).name)))
     shown = show_diff(draw_in_form(change, form, look_of(stream, os.environ)), form, stream)
-    if arguments.json:
+    if options.json:
         print_json(
             {"needs_explanation": bool(change.warnings), "findings": plain(change.findings), "diff": shown}
         )
     elif form is DiffFormat.SCREEN:
-        Screen(stream).command("In a browser:", _again(arguments, "--html"))
+        Screen(stream).command("In a browser:", _again(options, "--html"))
     return ExitCode.REFUSED if change.warnings else ExitCode.DONE
 
 

@@ -2,7 +2,7 @@
 """``quorumseal release-key sign``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.keys.sources import resolve_source, unlock_key
@@ -55,6 +56,20 @@ _WORDS: Final = {
 }
 
 
+class ReleaseKeyOptions:
+    """The options that ``add_key_options`` adds."""
+
+    key: str | None
+    passphrase_file: Path | None
+
+
+class Options(CommandOptions, ReleaseKeyOptions):
+    """The options of ``quorumseal release-key sign``."""
+
+    directory: Path
+    script: Path | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "directory", type=Path, metavar="DIR", help="the directory that release-key create has made"
@@ -78,14 +93,14 @@ def key_source(directory: Path, named: str | None) -> str:
     return resolve_source(named or str(directory / KEY_NAME), Path())
 
 
-def run(arguments: Namespace) -> int:
-    unlock = partial(unlock_key, key_source(arguments.directory, arguments.key), arguments.passphrase_file)
-    if arguments.script is None:
-        sys.stdout.write(write_file(_answer_coordinator(arguments.directory, unlock)).decode() + "\n")
+def run(options: Options) -> int:
+    unlock = partial(unlock_key, key_source(options.directory, options.key), options.passphrase_file)
+    if options.script is None:
+        sys.stdout.write(write_file(_answer_coordinator(options.directory, unlock)).decode() + "\n")
         return ExitCode.DONE
     key = unlock()
     with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
-        _sign_by(arguments.script, arguments.directory, key)
+        _sign_by(options.script, options.directory, key)
     return ExitCode.DONE
 
 

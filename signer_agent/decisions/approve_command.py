@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal approve``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_review
@@ -12,6 +13,7 @@ from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.last_reviewed import check_is_last_shown, forget_shown, remember_shown
 from signer_agent.releases.release_argument import (
     ReleaseId,
+    RequestIdOption,
     add_request_option,
     parse_release,
     request_option,
@@ -19,6 +21,7 @@ from signer_agent.releases.release_argument import (
 )
 from signer_agent.review.approval import (
     ApprovalOptions,
+    ConsentOptions,
     add_consent_options,
     approval_words,
     approved_roles,
@@ -29,7 +32,12 @@ from signer_agent.review.approval import (
     sign_approval,
     state_checks,
 )
-from signer_agent.review.local_artifacts import ArtifactSources, add_file_options, check_approvable
+from signer_agent.review.local_artifacts import (
+    ArtifactSources,
+    FileOptions,
+    add_file_options,
+    check_approvable,
+)
 from signer_agent.review.review import private_directory, review_case
 
 ABOUT: Final = """\
@@ -43,6 +51,13 @@ your settings, then in the present one.
                                  made void"""
 
 
+class Options(AgentOptions, ConsentOptions, FileOptions, RequestIdOption):
+    """The options of ``quorumseal approve``."""
+
+    release: str | None
+    reapprove: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("release", nargs="?", metavar="RELEASE", help="PRODUCT@VERSION")
     add_file_options(parser)
@@ -52,20 +67,18 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
+def run(options: Options) -> int:
     approval_options, words = (
-        ApprovalOptions.of(arguments),
-        [*filter(None, [arguments.release]), *arguments.files],
+        ApprovalOptions.of(options),
+        [*filter(None, [options.release]), *options.files],
     )
-    if arguments.reapprove and arguments.request is not None:
+    if options.reapprove and options.request is not None:
         raise UserFacingError("usage.arguments", "--reapprove means many requests", "Leave out --request.")
-    release = None if arguments.reapprove else parse_release(words.pop(0) if words else "")
-    sources = ArtifactSources(
-        paths=tuple(words), download=arguments.download, may_ask=not approval_options.yes
-    )
-    with open_context(arguments) as context, private_directory() as directory:
+    release = None if options.reapprove else parse_release(words.pop(0) if words else "")
+    sources = ArtifactSources(paths=tuple(words), download=options.download, may_ask=not approval_options.yes)
+    with open_context(options) as context, private_directory() as directory:
         if release is not None:
-            return _approve(context, release, arguments.request, sources, approval_options, directory)
+            return _approve(context, release, options.request, sources, approval_options, directory)
         from signer_agent.requests.reapproval import approve_again
 
         return approve_again(context, sources, approval_options, directory)

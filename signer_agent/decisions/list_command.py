@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal list``."""
 
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Sequence
 from typing import Final
 
-from quorumseal.cli.options import read_name
+from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.record.record import ReleaseRecord
@@ -28,16 +28,23 @@ the newest. Without the coordinator, it shows what this machine knows."""
 _USUAL_LIMIT: Final = 15
 
 
+class Options(AgentOptions):
+    """The options of ``quorumseal list``."""
+
+    product: str | None
+    limit: int
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("product", type=read_name, nargs="?", metavar="PRODUCT", help="only its releases")
     parser.add_argument("--limit", type=_read_limit, default=_USUAL_LIMIT, metavar="N", help="how many")
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_context(arguments, needs_coordinator=False) as context:
-        releases = _order_releases(context, arguments.product, arguments.limit + 1)
-        records = context.agent.records(releases[: arguments.limit])
+def run(options: Options) -> int:
+    with open_context(options, needs_coordinator=False) as context:
+        releases = _order_releases(context, options.product, options.limit + 1)
+        records = context.agent.records(releases[: options.limit])
         records.sort(key=lambda record: not record.awaits(context.name))
         has_more = len(releases) > len(records)
         backlog = find_backlog(context.agent.state, context.agent.history, at=now())

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal review``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.options import add_diff_options
+from quorumseal.cli.options import AgentOptions, DiffOptions, add_diff_options
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.record.severity import Severity
@@ -16,13 +16,21 @@ from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
 from signer_agent.releases.last_reviewed import remember_shown
 from signer_agent.releases.release_argument import (
+    ReleaseArgument,
     ReleaseId,
+    RequestIdOption,
     add_release_argument,
     add_request_option,
     request_option,
 )
 from signer_agent.review.evidence import read_evidence, save_evidence
-from signer_agent.review.local_artifacts import FILES_MISSING, OTHER_BYTES, ArtifactSources, add_file_options
+from signer_agent.review.local_artifacts import (
+    FILES_MISSING,
+    OTHER_BYTES,
+    ArtifactSources,
+    FileOptions,
+    add_file_options,
+)
 from signer_agent.review.review import UNREADABLE, Review, private_directory, review_case
 
 ABOUT: Final = """\
@@ -30,6 +38,12 @@ Show what approve would show, and sign nothing.
 
   quorumseal review widget@1.0 widget.tar.gz
   quorumseal review widget@1.0 --diff     first the lines that changed"""
+
+
+class Options(AgentOptions, ReleaseArgument, FileOptions, DiffOptions, RequestIdOption):
+    """The options of ``quorumseal review``."""
+
+    evidence_to: str | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -43,28 +57,28 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
+def run(options: Options) -> int:
     release, sources = (
-        arguments.release,
-        ArtifactSources(paths=tuple(arguments.files), download=arguments.download),
+        options.release,
+        ArtifactSources(paths=tuple(options.files), download=options.download),
     )
-    with open_context(arguments, needs_coordinator=False) as context, private_directory() as directory:
-        ceremony_state, screen = context.choose(release, arguments.request), context.screen
+    with open_context(options, needs_coordinator=False) as context, private_directory() as directory:
+        ceremony_state, screen = context.choose(release, options.request), context.screen
         review, record = (
             review_case(context.agent, ceremony_state, sources, directory),
             context.record(release),
         )
         evidence = read_evidence(context.agent, ceremony_state)
-        if arguments.evidence_to is not None:
-            save_evidence(evidence, arguments.evidence_to)
+        if options.evidence_to is not None:
+            save_evidence(evidence, options.evidence_to)
         if ceremony_state.ending is None:
             remember_shown(context, ceremony_state.request)
-        wants_diff, diff = arguments.diff or arguments.html or arguments.repository is not None, None
+        wants_diff, diff = options.diff or options.html or options.repository is not None, None
         if wants_diff:
             from signer_agent.review.diff import show_change
 
             diff = show_change(
-                context, review, as_page=arguments.html, as_json=context.as_json, source=arguments.repository
+                context, review, as_page=options.html, as_json=context.as_json, source=options.repository
             )
         if context.as_json:
             print_json(
@@ -78,10 +92,10 @@ def run(arguments: Namespace) -> int:
             return ExitCode.DONE
 
         draw_review(screen, record, context.viewer, ceremony_state.request.digest, review.findings)
-        if arguments.evidence_to is not None:
+        if options.evidence_to is not None:
             screen.say(
                 Severity.FACT,
-                f"{shell_quote(arguments.evidence_to)} has {count_text(len(evidence), 'file')}.",
+                f"{shell_quote(options.evidence_to)} has {count_text(len(evidence), 'file')}.",
             )
         if (
             ceremony_state.ending is not None
@@ -90,11 +104,11 @@ def run(arguments: Namespace) -> int:
             draw_next(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()
-        if evidence and arguments.evidence_to is None:
+        if evidence and options.evidence_to is None:
             screen.command("Read the evidence:", context.again(f"--evidence-to evidence-{release.version}"))
         if review.has_change and not wants_diff:
             screen.command("Read the change:", context.again("--diff"))
-        label, words = _next_step(review, sources, is_named=arguments.request is not None)
+        label, words = _next_step(review, sources, is_named=options.request is not None)
         screen.command(label, context.command(words))
     return ExitCode.DONE
 

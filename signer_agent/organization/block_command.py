@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal key block``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Sequence
 
-from quorumseal.cli.prompts import add_yes_option, confirm
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.fingerprints import fingerprint
@@ -31,6 +32,14 @@ two people; the second gets an invitation for the owner's new machine.
 Consumers trust the keys until the root revokes them: policy sign."""
 
 
+class Options(AgentOptions, YesOption):
+    """The options of ``quorumseal key block``."""
+
+    name: str
+    key: list[str]
+    reason: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="whose keys")
     parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this one")
@@ -39,16 +48,16 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    screen, name = open_screen(as_json=arguments.json), arguments.name
-    with open_agent(arguments) as agent:
+def run(options: Options) -> int:
+    screen, name = open_screen(as_json=options.json), options.name
+    with open_agent(options) as agent:
         state = agent.sync()
-        keys = _choose_keys(agent, state, name, arguments.key)
+        keys = _choose_keys(agent, state, name, options.key)
         line, is_claimed = None, False
         if keys:
-            line, is_claimed = _block(agent, screen, name, keys, arguments.reason, yes=arguments.yes)
+            line, is_claimed = _block(agent, screen, name, keys, options.reason, yes=options.yes)
         is_blocked = is_claimed or {key.id for key in keys} <= agent.state.blocked
-        if arguments.json:
+        if options.json:
             named = list(map(fingerprint, keys))
             print_json({"done": True, "blocked": is_blocked, "keys": named, "invitation": line})
         elif not keys:
@@ -59,7 +68,7 @@ def run(arguments: Namespace) -> int:
         elif agent.is_air_gapped:
             screen.say(Severity.WAITING, f"You signed. {CARRY}")
         else:
-            narrowed = "".join(f" --key {each}" for each in arguments.key)
+            narrowed = "".join(f" --key {each}" for each in options.key)
             screen.say(
                 Severity.WAITING, f"You signed. To block all these keys of {name} takes a second person."
             )

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal policy check``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.governance.bootstrap import rehearse_founding
@@ -28,19 +29,25 @@ Say what a policy.toml would change, and what it lacks. Nothing is signed.
 Without a home of its organization, say what it would found."""
 
 
+class Options(AgentOptions):
+    """The options of ``quorumseal policy check``."""
+
+    file: str
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE")
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    home, file = AgentHome.find(arguments.home), shell_quote(arguments.file)
-    config = read_policy_file(arguments.file)
+def run(options: Options) -> int:
+    home, file = AgentHome.find(options.home), shell_quote(options.file)
+    config = read_policy_file(options.file)
     if home.has_joined and home.read_trust() and home.read_settings().organisation == config.organisation:
-        with open_agent(arguments) as agent:
-            _check_change(agent, config, file, as_json=arguments.json)
+        with open_agent(options) as agent:
+            _check_change(agent, config, file, as_json=options.json)
     else:
-        _check_founding(config, file, as_json=arguments.json)
+        _check_founding(config, file, as_json=options.json)
     return ExitCode.DONE
 
 

@@ -4,10 +4,11 @@
 import os
 import shlex
 import subprocess
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
 
-from quorumseal.cli.prompts import add_yes_option, can_ask
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_config import PolicyConfig, plan_of
@@ -31,6 +32,19 @@ Propose a change of the policy, and sign it. Others then run policy sign.
 Without FILE or options, it opens policy.toml in your editor. Blocked keys are
 revoked unless you name them with --unblock. Keys come from join and
 key rotate; nobody types one."""
+
+
+class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
+    """The options of ``quorumseal policy edit``."""
+
+    file: str | None
+    add: list[tuple[str, frozenset[str]]]
+    machine: bool
+    remove: list[str]
+    revoke_key: list[str]
+    unblock: list[str]
+    renew: bool
+    renew_root: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -67,32 +81,32 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
+def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        add=dict(arguments.add),
-        as_machines=arguments.machine,
-        remove=frozenset(arguments.remove),
-        revoke=frozenset(arguments.revoke_key),
-        unblock=frozenset(arguments.unblock),
-        chosen=frozenset(arguments.key),
-        since=arguments.since,
-        renew=arguments.renew,
-        renew_root=arguments.renew_root,
-        is_unattended=arguments.yes,
+        add=dict(options.add),
+        as_machines=options.machine,
+        remove=frozenset(options.remove),
+        revoke=frozenset(options.revoke_key),
+        unblock=frozenset(options.unblock),
+        chosen=frozenset(options.key),
+        since=options.since,
+        renew=options.renew,
+        renew_root=options.renew_root,
+        is_unattended=options.yes,
     )
-    with open_agent(arguments) as agent:
+    with open_agent(options) as agent:
         state = agent.sync_if_possible()
         proposals.check_may_propose(agent)
         config = plan_of(state.root, state.policy)
         edited = (
             _edit(agent, config)
-            if arguments.file is None and edit_options == PolicyEditOptions(is_unattended=arguments.yes)
+            if options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
             else None
         )
-        file = edited or arguments.file
+        file = edited or options.file
         try:
             config = config if file is None else read_policy_file(file)
-            _propose(agent, config, edit_options, yes=arguments.yes, as_json=arguments.json)
+            _propose(agent, config, edit_options, yes=options.yes, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -123,9 +137,11 @@ def draft_checked(
     return proposal
 
 
-def propose_for_add_on(arguments: Namespace, config: PolicyConfig, edit_options: PolicyEditOptions) -> None:
-    with open_agent(arguments) as agent:
-        _propose(agent, config, edit_options, yes=arguments.yes, as_json=arguments.json)
+def propose_for_add_on(
+    options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool
+) -> None:
+    with open_agent(options) as agent:
+        _propose(agent, config, edit_options, yes=yes, as_json=options.json)
 
 
 def _propose(

@@ -2,12 +2,13 @@
 """``quorumseal join``."""
 
 import sys
-from argparse import ArgumentParser, BooleanOptionalAction, Namespace
+from argparse import ArgumentParser, BooleanOptionalAction
 from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.prompts import add_yes_option, ask, can_ask, is_confirmed
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.drafts import keyring_of
@@ -23,7 +24,7 @@ from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
 from signer_agent.organization.join_confirmation import JoinConfirmation
-from signer_agent.organization.key_selection import KeyOptions, add_key_options
+from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_memory
 from signer_agent.organization.screens import CARRY, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_what_waits
@@ -41,6 +42,15 @@ _PATIENCE_SECONDS: Final = 3600
 _MAX_LINE_CHARS: Final = 4096
 
 
+class Options(AgentOptions, YesOption, KeySelectionOptions):
+    """The options of ``quorumseal join``."""
+
+    line: str | None
+    code: str | None
+    no_wait: bool
+    at_login: bool | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("line", nargs="?", metavar="LINE", help="the invitation; - or nothing reads it")
     add_key_options(parser)
@@ -51,37 +61,35 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    home, screen = AgentHome.find(arguments.home), open_screen(as_json=arguments.json)
-    is_air_gapped = bool(arguments.out or arguments.source)
-    goes_on = arguments.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation, sent_code = (None, None) if goes_on else _read_line(arguments.line)
-    arguments.code = sent_code if arguments.code is None else arguments.code
-    choice, chosen = KeyOptions.of(arguments), None
+def run(options: Options) -> int:
+    home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
+    is_air_gapped = bool(options.out or options.source)
+    goes_on = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
+    invitation, sent_code = (None, None) if goes_on else _read_line(options.line)
+    options.code = sent_code if options.code is None else options.code
+    choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
-        chosen = prepare_home(
-            home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes
-        )
+        chosen = prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=options.yes)
     is_first_time = home.read_trust() is None
-    with open_agent(arguments, waits_seconds=0 if arguments.no_wait else inf) as agent:
+    with open_agent(options, waits_seconds=0 if options.no_wait else inf) as agent:
         if chosen and chosen.made:
             agent.keep_open(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
             enroll(agent, invitation)
         if is_first_time:
-            waits = not (arguments.no_wait or agent.is_air_gapped)
-            confirmation = JoinConfirmation(agent, screen, code=arguments.code, yes=arguments.yes)
+            waits = not (options.no_wait or agent.is_air_gapped)
+            confirmation = JoinConfirmation(agent, screen, code=options.code, yes=options.yes)
             if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
-                _report_waiting(agent, confirmation, screen, as_json=arguments.json)
+                _report_waiting(agent, confirmation, screen, as_json=options.json)
                 return ExitCode.WAITING if waits else ExitCode.DONE
-        elif invitation is not None and _has_signed_new_log(agent, arguments):
+        elif invitation is not None and _has_signed_new_log(agent, options):
             return ExitCode.DONE
         state = agent.sync()
-        if arguments.code is not None:
-            check_any_code(arguments.code, agent)
-        if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
-            _offer_login(agent, screen, asks=not arguments.at_login)
-        _report_joined(agent, state, screen, as_json=arguments.json)
+        if options.code is not None:
+            check_any_code(options.code, agent)
+        if options.at_login or (options.at_login is None and is_first_time and not options.yes):
+            _offer_login(agent, screen, asks=not options.at_login)
+        _report_joined(agent, state, screen, as_json=options.json)
     return ExitCode.DONE
 
 
@@ -93,21 +101,19 @@ def _read_line(line: str | None) -> tuple[Invitation, str | None]:
     return read_invitation(invitation), code or None
 
 
-def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
+def _has_signed_new_log(agent: Agent, options: Options) -> bool:
     """A line for a home that has joined comes from a new log, which waits for the root."""
     state = agent.sync_if_possible()
     proposed = open_proposals(agent.link.get_pending(), agent)
     new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
         return False
-    if arguments.code is not None:
-        check_code_of_policy(arguments.code, new_logs[0].policy)
-    if (
-        arguments.yes
-    ):  # A code is no substitute for a name, because the operator's invitation can contain one.
+    if options.code is not None:
+        check_code_of_policy(options.code, new_logs[0].policy)
+    if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.
         check_may_sign_unnamed(agent, new_logs[0], read_memory(agent))
     return sign_what_waits(
-        agent, name_of(new_logs[0]), PolicyEditOptions(), yes=arguments.yes, as_json=arguments.json
+        agent, name_of(new_logs[0]), PolicyEditOptions(), yes=options.yes, as_json=options.json
     )
 
 

@@ -2,7 +2,7 @@
 """Choose or make the key with which somebody signs, and enroll it."""
 
 import os
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from contextlib import suppress
 from pathlib import Path
 
@@ -21,6 +21,15 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 
 
+class KeySelectionOptions:
+    """The options that ``add_key_options`` adds."""
+
+    key: str | None
+    new_key: bool
+    passphrase_file: str | None
+    no_passphrase: bool
+
+
 class KeyOptions(Frozen):
     """What the options say about a key."""
 
@@ -30,12 +39,12 @@ class KeyOptions(Frozen):
     no_passphrase: bool
 
     @classmethod
-    def of(cls, arguments: Namespace) -> "KeyOptions":
+    def of(cls, options: KeySelectionOptions) -> "KeyOptions":
         return cls(
-            source=arguments.key and resolve_source(arguments.key, Path.cwd()),
-            is_new=arguments.new_key,
-            passphrase_file=arguments.passphrase_file and Path(arguments.passphrase_file).absolute(),
-            no_passphrase=arguments.no_passphrase,
+            source=options.key and resolve_source(options.key, Path.cwd()),
+            is_new=options.new_key,
+            passphrase_file=Path(options.passphrase_file).absolute() if options.passphrase_file else None,
+            no_passphrase=options.no_passphrase,
         )
 
 

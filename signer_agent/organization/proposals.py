@@ -44,6 +44,13 @@ from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 
+class KeyChangeOptions:
+    """The options that ``add_key_change_options`` adds."""
+
+    since: datetime | None
+    key: list[str]
+
+
 def add_key_change_options(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--since",

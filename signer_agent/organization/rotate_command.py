@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal key rotate``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from pathlib import Path
 
-from quorumseal.cli.prompts import add_yes_option, confirm
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
@@ -25,6 +26,14 @@ Change to a new key, or add a spare one. Your present key vouches for it, and
 works until the root has listed the new one. For a stolen key: key block."""
 
 
+class Options(AgentOptions, YesOption):
+    """The options of ``quorumseal key rotate``."""
+
+    key: str | None
+    spare: bool
+    no_passphrase: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--key", metavar="SOURCE", help="a file, fingerprint or ADDRESS#PEM (default: new)")
     parser.add_argument("--spare", action="store_true", help="keep the present key, too")
@@ -33,17 +42,17 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    screen = open_screen(as_json=arguments.json)
-    with open_agent(arguments) as agent:
+def run(options: Options) -> int:
+    screen = open_screen(as_json=options.json)
+    with open_agent(options) as agent:
         state, present = agent.sync(), agent.listed_key()
         if present.id in state.blocked:
             reason = "Your key is blocked, so it vouches for no other"
             raise UserFacingError("key.blocked", reason, "Join again in a new home, by a new invitation.")
         chosen = (
-            ChosenKey(resolve_source(arguments.key, Path.cwd()))
-            if arguments.key
-            else _make_key(agent, present, is_spare=arguments.spare, no_passphrase=arguments.no_passphrase)
+            ChosenKey(resolve_source(options.key, Path.cwd()))
+            if options.key
+            else _make_key(agent, present, is_spare=options.spare, no_passphrase=options.no_passphrase)
         )
         source, new = chosen.source, Key.of(read_public_key(chosen.source))
         if new.id in {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}:
@@ -52,14 +61,14 @@ def run(arguments: Namespace) -> int:
                 "The policy lists that key already, or has revoked it",
                 "Name another with --key.",
             )
-        screen.say(Severity.WAITING, "Add a spare key?" if arguments.spare else "Change to a new key?")
+        screen.say(Severity.WAITING, "Add a spare key?" if options.spare else "Change to a new key?")
         screen.facts([("present", fingerprint(present)), ("new", fingerprint(new))])
-        confirm(yes=arguments.yes)
-        _enroll(agent, chosen, present, is_spare=arguments.spare)
-        if arguments.json:
+        confirm(yes=options.yes)
+        _enroll(agent, chosen, present, is_spare=options.spare)
+        if options.json:
             print_json({"done": True, "key": fingerprint(new), "source": source})
         else:
-            _draw_enrolled(agent, state, source, is_spare=arguments.spare)
+            _draw_enrolled(agent, state, source, is_spare=options.spare)
     return ExitCode.DONE
 
 

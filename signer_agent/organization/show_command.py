@@ -2,8 +2,9 @@
 """``quorumseal policy show``."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.drafts import keyring_of
@@ -33,6 +34,14 @@ from signer_agent.signing.statements import now
 ABOUT = "Show the policy in force in words, with its code, and what is proposed."
 
 
+class Options(AgentOptions):
+    """The options of ``quorumseal policy show``."""
+
+    toml: bool
+    trust: bool
+    keys: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--toml", action="store_true", help="write it as policy.toml, to be edited")
@@ -41,17 +50,17 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_agent(arguments) as agent:
-        if arguments.trust:
+def run(options: Options) -> int:
+    with open_agent(options) as agent:
+        if options.trust:
             sys.stdout.write(trust_text(_current_trust(agent)))
             return ExitCode.DONE
         state = agent.sync_if_possible()
-        if arguments.json:
+        if options.json:
             print_json(_to_json(agent, state))
-        elif arguments.toml:
+        elif options.toml:
             sys.stdout.write(write_policy_config(plan_of(state.root, state.policy)))
-        elif arguments.keys:
+        elif options.keys:
             open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
         else:
             _draw(agent, state)
@@ -109,8 +118,8 @@ def _draw(agent: Agent, state: LogState) -> None:
     if blocked := _blocked_names(state):
         screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, and consumers still trust them")
         screen.command("To revoke them:", agent.home.command("policy sign"))
-        options = " ".join(f"--unblock {name}" for name in blocked)
-        screen.command("Or, if they were not stolen:", agent.home.command(f"policy edit {options}"))
+        unblock = " ".join(f"--unblock {name}" for name in blocked)
+        screen.command("Or, if they were not stolen:", agent.home.command(f"policy edit {unblock}"))
     for proposal in open_proposals(pending, agent):
         screen.say(
             Severity.WAITING,

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal policy sign``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 
-from quorumseal.cli.prompts import add_yes_option
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_config import plan_of
@@ -39,6 +40,12 @@ With --yes, you must name another member's proposal, unless it changes only
 the log."""
 
 
+class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
+    """The options of ``quorumseal policy sign``."""
+
+    proposal: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help="its name, as policy show lists it")
     proposals.add_key_change_options(parser)
@@ -46,15 +53,13 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
+def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        since=arguments.since, chosen=frozenset(arguments.key), is_unattended=arguments.yes
+        since=options.since, chosen=frozenset(options.key), is_unattended=options.yes
     )
-    with open_agent(arguments) as agent:
-        if not sign_what_waits(
-            agent, arguments.proposal, edit_options, yes=arguments.yes, as_json=arguments.json
-        ):
-            _report_nothing(agent, as_json=arguments.json)
+    with open_agent(options) as agent:
+        if not sign_what_waits(agent, options.proposal, edit_options, yes=options.yes, as_json=options.json):
+            _report_nothing(agent, as_json=options.json)
     return ExitCode.DONE
 
 

@@ -2,12 +2,13 @@
 """An agent, and whoever sits before it: what they typed, and where their answers go."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
-from quorumseal.cli.prompts import add_yes_option
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.record import ReleaseRecord, ReleaseState
@@ -18,7 +19,14 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.releases.release_argument import ReleaseId, add_request_option, named_by, only_one
+from signer_agent.releases.release_argument import (
+    ReleaseArgument,
+    ReleaseId,
+    RequestIdOption,
+    add_request_option,
+    named_by,
+    only_one,
+)
 
 STATE_CODES: Final = {
     ReleaseState.WAITING: "release.waiting",
@@ -43,15 +51,15 @@ _ENDED_CODES: Final = {
 class CommandContext:
     """What all commands about releases share."""
 
-    def __init__(self, agent: Agent, arguments: Namespace) -> None:
+    def __init__(self, agent: Agent, options: AgentOptions) -> None:
         self.agent, self.name = agent, agent.settings.name
-        self.as_json: bool = arguments.json
+        self.as_json: bool = options.json
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
-        self._typed: tuple[str, ...] = arguments.typed
-        self._out: str | None = arguments.out
+        self._typed: tuple[str, ...] = options.typed
+        self._out: str | None = options.out
         transfers = "".join(
             f" {option} {shell_quote(path)}"
-            for option, path in (("--from", arguments.source), ("--out", self._out))
+            for option, path in (("--from", options.source), ("--out", self._out))
             if path
         )
         self.viewer = Viewer(name=self.name, options=agent.home.option + transfers)
@@ -137,14 +145,18 @@ class CommandContext:
 
 
 @contextmanager
-def open_context(arguments: Namespace, *, needs_coordinator: bool = True) -> Iterator[CommandContext]:
+def open_context(options: AgentOptions, *, needs_coordinator: bool = True) -> Iterator[CommandContext]:
     """Yield a context whose replica is up to date; if it need not be, a warning says when it is not."""
-    with open_agent(arguments) as agent:
+    with open_agent(options) as agent:
         if needs_coordinator:
             agent.sync()
         else:
             agent.sync_if_possible()
-        yield CommandContext(agent, arguments)
+        yield CommandContext(agent, options)
+
+
+class StatementOptions(AgentOptions, ReleaseArgument, RequestIdOption, YesOption):
+    """The options of a command that signs a statement about one request."""
 
 
 def add_statement_options(parser: ArgumentParser) -> None:

@@ -2,11 +2,12 @@
 """``quorumseal fetch``."""
 
 import os
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from collections.abc import Mapping
 from typing import Final
 
 from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
@@ -41,6 +42,15 @@ file. Both are verified before they are written.
 _MAX_NAMED_FILES: Final = 3
 
 
+class Options(AgentOptions):
+    """The options of ``quorumseal fetch``."""
+
+    release: ReleaseId | None
+    to: str
+    status: bool
+    log: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
     parser.add_argument(
@@ -51,22 +61,22 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    if (arguments.release is not None) + arguments.status + (arguments.log is not None) != 1:
+def run(options: Options) -> int:
+    if (options.release is not None) + options.status + (options.log is not None) != 1:
         raise UserFacingError(
             "usage.arguments", "Say what to fetch", "Name one of: a release, --status, --log FILE."
         )
-    with open_agent(arguments) as agent:
-        context = CommandContext(agent, arguments)
-        if arguments.log is not None:
-            _make_directory(arguments.to)
-            _fetch_log(context, os.path.join(arguments.to, arguments.log))
+    with open_agent(options) as agent:
+        context = CommandContext(agent, options)
+        if options.log is not None:
+            _make_directory(options.to)
+            _fetch_log(context, os.path.join(options.to, options.log))
         else:
             agent.sync()
-            if arguments.status:
-                _fetch_status(context, arguments.to)
+            if options.release is None:
+                _fetch_status(context, options.to)
             else:
-                _fetch_release(context, arguments.release, arguments.to)
+                _fetch_release(context, options.release, options.to)
     return ExitCode.DONE
 
 

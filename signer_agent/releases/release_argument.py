@@ -35,9 +35,21 @@ class ReleaseId(NamedTuple):
         return f"{self.product}@{self.version}"
 
 
+class ReleaseArgument:
+    """The argument that ``add_release_argument`` adds."""
+
+    release: ReleaseId
+
+
 def add_release_argument(parser: ArgumentParser, *, optional: bool = False) -> None:
     nargs = "?" if optional else None
     parser.add_argument("release", type=read_release, nargs=nargs, metavar="RELEASE", help="PRODUCT@VERSION")
+
+
+class RequestIdOption:
+    """The option that ``add_request_option`` adds."""
+
+    request: str | None
 
 
 def add_request_option(parser: ArgumentParser) -> None:

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal show``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
-from signer_agent.releases.release_argument import add_release_argument
+from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
 
 ABOUT: Final = """\
 Show how a release stands, who is missing, and what has happened. Without the
@@ -19,17 +20,23 @@ coordinator, it shows what this machine knows.
   quorumseal show widget@1.0"""
 
 
+class Options(AgentOptions, ReleaseArgument):
+    """The options of ``quorumseal show``."""
+
+    explain: bool
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--explain", action="store_true", help="also show digests, and the whole timeline")
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_context(arguments, needs_coordinator=False) as context:
-        record = context.record(arguments.release)
+def run(options: Options) -> int:
+    with open_context(options, needs_coordinator=False) as context:
+        record = context.record(options.release)
         if context.as_json:
             print_json({"record": plain(record), "current": context.is_current})
         else:
-            draw_record(context.screen, record, context.viewer, explain=arguments.explain)
+            draw_record(context.screen, record, context.viewer, explain=options.explain)
     return ExitCode.DONE

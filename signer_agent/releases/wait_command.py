@@ -3,11 +3,12 @@
 
 import sys
 import time
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
 from math import inf
 from typing import Final
 
+from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
 from quorumseal.frozen import plain
 from quorumseal.record.record import ReleaseRecord, ReleaseState
@@ -15,7 +16,7 @@ from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
-from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
 
 ABOUT: Final = """\
 Wait until all that is asked about a release is decided. Meanwhile your agent
@@ -31,6 +32,12 @@ _PAUSE_SECONDS: Final = 0.2
 _PASSING: Final = ("coordinator.", "log.behind", "log.restored")
 
 
+class Options(AgentOptions, ReleaseArgument):
+    """The options of ``quorumseal wait``."""
+
+    timeout: float
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument(
@@ -39,10 +46,10 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_agent_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_agent(arguments, waits_seconds=arguments.timeout) as agent:
-        context = CommandContext(agent, arguments)
-        record = _wait(context, arguments.release, time.monotonic() + arguments.timeout)
+def run(options: Options) -> int:
+    with open_agent(options, waits_seconds=options.timeout) as agent:
+        context = CommandContext(agent, options)
+        record = _wait(context, options.release, time.monotonic() + options.timeout)
     if context.as_json:
         print_json({"record": plain(record)})
     else:

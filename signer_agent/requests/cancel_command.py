@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal cancel``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from signer_agent.releases.command_context import add_statement_options, open_context
+from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, request_option
 from signer_agent.review.rejection import reject
 from signer_agent.signing.text_attachments import read_text
@@ -16,20 +16,26 @@ Take back a request of yours, or one that a machine made in your name.
   quorumseal cancel widget@1.0"""
 
 
+class Options(StatementOptions):
+    """The options of ``quorumseal cancel``."""
+
+    reason: str | None
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--reason", type=read_text, metavar="TEXT", help="for all to read")
     add_statement_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_context(arguments) as context:
-        ceremony_state = context.choose(arguments.release, arguments.request, prefer_own=True)
+def run(options: Options) -> int:
+    with open_context(options) as context:
+        ceremony_state = context.choose(options.release, options.request, prefer_own=True)
         if context.name not in ceremony_state.request.requesters:
             context.check_open(ceremony_state)
-            reason = f"{ceremony_state.request.signer} asked for {arguments.release}, so you cannot cancel it"
+            reason = f"{ceremony_state.request.signer} asked for {options.release}, so you cannot cancel it"
             command = context.command(
                 f"reject {ceremony_state.release} {request_option(ceremony_state.request)} --reason TEXT"
             )
             raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
-        return reject(context, ceremony_state, arguments.reason, yes=arguments.yes)
+        return reject(context, ceremony_state, options.reason, yes=options.yes)

@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal extend``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.cli.deadlines import add_deadline_option, end_of
 from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
+from quorumseal.rules.calendar import Span
 from quorumseal.rules.notes import Extension
 from quorumseal.terminal.times import time_text
-from signer_agent.releases.command_context import add_statement_options, open_context
+from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
@@ -19,17 +20,23 @@ Give a request of yours more time, counted from its present deadline.
   quorumseal extend widget@1.0 --deadline 2bd"""
 
 
+class Options(StatementOptions):
+    """The options of ``quorumseal extend``."""
+
+    deadline: Span
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_deadline_option(parser, "how much later", required=True)
     add_statement_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    with open_context(arguments) as context:
-        ceremony_state = context.choose(arguments.release, arguments.request, prefer_own=True)
+def run(options: Options) -> int:
+    with open_context(options) as context:
+        ceremony_state = context.choose(options.release, options.request, prefer_own=True)
         context.check_open(ceremony_state)
-        deadline = end_of(arguments.deadline, ceremony_state.deadline, context.agent.state.settings)
+        deadline = end_of(options.deadline, ceremony_state.deadline, context.agent.state.settings)
         draft = Extension(
             signer=context.name, signed_at=now(), request=ceremony_state.request.digest, deadline=deadline
         )
@@ -39,6 +46,6 @@ def run(arguments: Namespace) -> int:
             Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony_state.deadline)}."
         )
         context.screen.line(f"Move it to {later}?")
-        confirm(yes=arguments.yes)
+        confirm(yes=options.yes)
         sign_and_send(context.agent, draft)
-        return context.finish(arguments.release, f"You moved the deadline to {later}.")
+        return context.finish(options.release, f"You moved the deadline to {later}.")

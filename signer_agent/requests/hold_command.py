@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal hold``."""
 
-from argparse import Namespace
 from typing import Final
 
 from quorumseal.kernel.policy import Action
+from signer_agent.requests.revoke_command import Options as Options
 from signer_agent.requests.revoke_command import add_arguments as add_arguments
 from signer_agent.requests.revoke_command import request_stop
 
@@ -15,5 +15,5 @@ releases share are left out.
   quorumseal hold widget@1.0 --reason 'We look into a report of malware.'"""
 
 
-def run(arguments: Namespace) -> int:
-    return request_stop(arguments, Action.HOLD)
+def run(options: Options) -> int:
+    return request_stop(options, Action.HOLD)

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal report``."""
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
-from signer_agent.releases.command_context import add_statement_options, open_context
+from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, named_by
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 from signer_agent.signing.text_attachments import read_text
@@ -19,22 +19,28 @@ product gets no other break-glass.
   quorumseal report widget@1.0.1 --reason 'A certificate had expired.'"""
 
 
+class Options(StatementOptions):
+    """The options of ``quorumseal report``."""
+
+    reason: str
+
+
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help="for all to read")
     add_statement_options(parser)
 
 
-def run(arguments: Namespace) -> int:
-    release, text = arguments.release, attach(arguments.reason.encode())
-    with open_context(arguments) as context:
+def run(options: Options) -> int:
+    release, text = options.release, attach(options.reason.encode())
+    with open_context(options) as context:
         cases = context.cases(release)
         broken = [
             ceremony_state
             for ceremony_state in cases
             if ceremony_state.is_committed and ceremony_state.request.action is Action.BREAK_GLASS
         ]
-        ceremony_state = named_by(cases, arguments.request) if arguments.request else (broken or cases)[-1]
+        ceremony_state = named_by(cases, options.request) if options.request else (broken or cases)[-1]
         own = context.agent.attachments(
             {report.text for report in ceremony_state.declarations(Report) if report.signer == context.name}
         )
@@ -45,7 +51,7 @@ def run(arguments: Namespace) -> int:
         )
         check_draft(context.agent, draft)
         context.screen.line(f"Report this on the break-glass of {release}?")
-        context.screen.quote(arguments.reason)
-        confirm(yes=arguments.yes)
+        context.screen.quote(options.reason)
+        confirm(yes=options.yes)
         sign_and_send(context.agent, draft, [text])
         return context.finish(release, f"You reported on the break-glass of {release}.")

@@ -2,7 +2,7 @@
 """``quorumseal request``, and what ``break-glass`` shares with it."""
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, ArgumentTypeError
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final
@@ -23,7 +23,7 @@ from quorumseal.terminal.untrusted_text import as_name
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.requests.drafts import RequestParams
-from signer_agent.requests.submission import add_request_options, ask_for
+from signer_agent.requests.submission import NewRequestOptions, add_request_options, ask_for
 from signer_agent.review.approval import ApprovalOptions
 from signer_agent.review.evidence import gather_evidence, name_files
 from signer_agent.review.local_artifacts import (
@@ -44,10 +44,27 @@ same yes signs your approval.
   quorumseal request --reapprove       resume requests after a policy change, and
                                  request again the releases that a revoked key
                                  made void"""
-_NOT_FOR_JOBS: Final = (
-    *("again", "person", "lift", "waive", "why", "deadline", "supersede"),
-    *("check", "role", "despite", "source", "out"),
-)
+
+
+class ReleaseRequestOptions(NewRequestOptions):
+    """The options that ``quorumseal request`` and ``quorumseal break-glass`` share."""
+
+    release: ReleaseId | None
+    files: list[str]
+    image: list[str]
+    evidence: list[str]
+    download: str | None
+    waive: list[str]
+
+
+class Options(ReleaseRequestOptions):
+    """The options of ``quorumseal request``."""
+
+    lift: bool
+    person: str | None
+    reapprove: bool
+    as_job: str | None
+    print_audience: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -76,35 +93,35 @@ def add_release_options(parser: ArgumentParser) -> None:
     add("--waive", type=read_name, action="append", default=[], metavar="CHECK", help="ask to do without it")
 
 
-def run(arguments: Namespace) -> int:
-    if arguments.as_job is not None or arguments.print_audience:
-        return _ask_as_job(arguments)
-    if not arguments.reapprove:
-        return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
-    single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
-    if any(single) or arguments.supersede or arguments.person or arguments.image:
+def run(options: Options) -> int:
+    if options.as_job is not None or options.print_audience:
+        return _ask_as_job(options)
+    if not options.reapprove:
+        return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
+    single = options.release, options.evidence, options.download, options.waive, options.lift
+    if any(single) or options.supersede or options.person or options.image:
         reason = "--reapprove asks for each release as it was"
         raise UserFacingError("usage.arguments", reason, "Leave out the release, and the options about one.")
     from signer_agent.requests.reapproval import start_again
 
-    with open_context(arguments) as context, private_directory() as directory:
+    with open_context(options) as context, private_directory() as directory:
         return start_again(
             context,
-            arguments.deadline,
-            ApprovalOptions.of(arguments),
+            options.deadline,
+            ApprovalOptions.of(options),
             directory,
-            no_approve=arguments.no_approve,
+            no_approve=options.no_approve,
         )
 
 
 def request_release(
-    arguments: Namespace, action: Action, *, lift: bool = False, person: str | None = None
+    options: ReleaseRequestOptions, action: Action, *, lift: bool = False, person: str | None = None
 ) -> int:
-    release = arguments.release or parse_release("")
-    with open_context(arguments) as context, private_directory() as directory:
-        download = arguments.download
-        if arguments.files or arguments.image:
-            files, artifacts = _name_artifacts(arguments)
+    release = options.release or parse_release("")
+    with open_context(options) as context, private_directory() as directory:
+        download = options.download
+        if options.files or options.image:
+            files, artifacts = _name_artifacts(options)
         else:
             before = _find_asked_before(context, release)
             artifacts, download = (
@@ -116,37 +133,47 @@ def request_release(
             action=action,
             release=release,
             artifacts=artifacts,
-            deadline=arguments.deadline,
-            why=arguments.reason,
-            evidence=gather_evidence(arguments.evidence),
+            deadline=options.deadline,
+            why=options.reason,
+            evidence=gather_evidence(options.evidence),
             download=download,
-            supersede=arguments.supersede,
-            waivers=frozenset(arguments.waive),
+            supersede=options.supersede,
+            waivers=frozenset(options.waive),
             lift=lift,
             on_behalf_of=person,
         )
         return ask_for(
-            context, params, files, ApprovalOptions.of(arguments), directory, no_approve=arguments.no_approve
+            context, params, files, ApprovalOptions.of(options), directory, no_approve=options.no_approve
         )
 
 
-def _ask_as_job(arguments: Namespace) -> int:
-    has_more = any(getattr(arguments, job) for job in _NOT_FOR_JOBS)
-    if has_more or not (arguments.release and (arguments.files or arguments.image)):
+def _ask_as_job(options: Options) -> int:
+    has_more = any((
+        *(options.reapprove, options.person, options.lift, options.waive, options.reason, options.deadline),
+        *(options.supersede, options.check, options.role, options.accept_warnings, options.source, options.out),
+    ))  # fmt: skip
+    if has_more or not (options.release and (options.files or options.image)):
         reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
         raise UserFacingError("usage.arguments", reason, "For anything else, a person asks.")
-    files, artifacts = _name_artifacts(arguments)
+    files, artifacts = _name_artifacts(options)
     check_approvable(files, None)
-    import_part("job asker").ask_as_job(arguments, artifacts, gather_evidence(arguments.evidence))
+    import_part("job asker").ask_as_job(
+        options.release,
+        artifacts,
+        gather_evidence(options.evidence),
+        download=options.download,
+        address=None if options.print_audience else options.as_job,
+        as_json=options.json,
+    )
     return ExitCode.DONE
 
 
-def _name_artifacts(arguments: Namespace) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
-    files = _hash_own_files(arguments.files) if arguments.files else LocalArtifacts()
-    if arguments.image:
+def _name_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
+    files = _hash_own_files(options.files) if options.files else LocalArtifacts()
+    if options.image:
         from signer_agent.review.images import name_images
 
-        files = replace(files, images=name_images(arguments.image))
+        files = replace(files, images=name_images(options.image))
     # Images first: cosign shows the first digest of an approval.
     in_images = (artifact for image in files.images for artifact in image.requested.subjects)
     artifacts = (*in_images, *(file.artifact for file in files.hashed))

@@ -5,9 +5,11 @@ from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.cli.deadlines import add_deadline_option
+from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
+from quorumseal.rules.calendar import Span
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import subject_words
@@ -15,6 +17,7 @@ from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_requ
 from signer_agent.requests.request_screen import draw_request
 from signer_agent.review.approval import (
     ApprovalOptions,
+    ConsentOptions,
     add_consent_options,
     approval_words,
     approved_roles,
@@ -31,6 +34,14 @@ from signer_agent.signing.statements import check_draft, now, sign_draft, with_d
 
 _ASKED_FOR: Final = frozenset({"waiver", "lift"})
 """Warnings that a requester has named already, by an option."""
+
+
+class NewRequestOptions(AgentOptions, ConsentOptions):
+    """The options that ``add_request_options`` adds."""
+
+    deadline: Span | None
+    supersede: bool
+    no_approve: bool
 
 
 def add_request_options(parser: ArgumentParser, *, why: str, needs_why: bool) -> None:

@@ -45,6 +45,13 @@ class LocalArtifacts(Frozen):
     images: "tuple[ResolvedImage, ...]" = ()
 
 
+class FileOptions:
+    """The options that ``add_file_options`` adds."""
+
+    files: list[str]
+    download: bool
+
+
 def add_file_options(parser: ArgumentParser) -> None:
     parser.add_argument("files", nargs="*", metavar="FILE", help="your copies, or their directory")
     parser.add_argument("--download", action="store_true", help="get missing files where the requester says")

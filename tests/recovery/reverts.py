@@ -6,7 +6,6 @@ with a design that was rejected. The replacement applies to the coordinator and 
 name no longer exists, ``setattr`` fails, so a refactoring cannot silently disable a revert.
 """
 
-from argparse import Namespace
 from collections.abc import Callable, Sequence, Set
 from datetime import datetime
 from itertools import takewhile
@@ -36,7 +35,7 @@ def issue_the_founding_trust_file(patch: pytest.MonkeyPatch) -> None:
     """``policy show --trust`` prints the trust file of the agent's home, which pins the first root."""
     fixed_run = show_command.run
 
-    def run(arguments: Namespace) -> int:
+    def run(arguments: show_command.Options) -> int:
         if not arguments.trust:
             return fixed_run(arguments)
         print(AgentHome.find(arguments.home).trust_file.read_text())  # noqa: T201

@@ -41,6 +41,13 @@ class Period(JsonObject):
         return f"since {since}" if self.until is None else f"from {since} to {time_text(self.until)}"
 
 
+class PeriodOptions:
+    """The options that ``add_period_options`` adds."""
+
+    since: datetime | None
+    until: datetime | None
+
+
 def add_period_options(parser: ArgumentParser) -> None:
     parser.add_argument("--since", type=read_start, metavar="DATE", help="the first month, day or time (UTC)")
     parser.add_argument("--until", type=read_end, metavar="DATE", help="the last: 2027-01, 2027-01-31")

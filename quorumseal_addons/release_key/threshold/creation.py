@@ -3,13 +3,13 @@
 
 import sys
 import time
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
 from quorumseal.addon_api.proposals import propose
-from quorumseal.cli.options import read_name
-from quorumseal.cli.prompts import add_yes_option
+from quorumseal.cli.options import AgentOptions, read_name
+from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
@@ -31,6 +31,14 @@ MAX_WAIT_SECONDS: Final = 150.0
 _CALL_SECONDS: Final = 30.0
 
 
+class HolderOptions(AgentOptions, YesOption):
+    """The options that ``add_holder_options`` adds."""
+
+    holders: frozenset[str] | None
+    threshold: int | None
+    one_administrator: frozenset[str] | None
+
+
 def add_holder_options(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--holders", type=_read_names, metavar="NAME,…", help="those whose agents get a share each")
@@ -45,11 +53,11 @@ def add_holder_options(parser: ArgumentParser) -> None:
     add_host_options(parser)
 
 
-def create_in_shares(arguments: Namespace) -> None:
+def create_in_shares(options: HolderOptions, products: frozenset[str]) -> None:
     """The root's checks, which ``propose`` runs, find out whether the holders really made the key."""
-    names, products = arguments.holders or frozenset(), frozenset(arguments.product)
-    needed, one_administrator = arguments.threshold or 0, arguments.one_administrator or frozenset()
-    with open_host(arguments) as host:
+    names = options.holders or frozenset()
+    needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
+    with open_host(options) as host:
         with host.log() as (state, _):
             config, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
         check_wish(names, needed, one_administrator, state.policy)
@@ -70,8 +78,8 @@ def create_in_shares(arguments: Namespace) -> None:
             one_administrator=one_administrator,
             making=DkgAttestation(dealings=made.digest, confirmations=made.confirmations),
         )
-        edit_options = PolicyEditOptions(holders=holders, is_unattended=arguments.yes)
-        propose(arguments, replace(config, release_keys=listed), edit_options)
+        edit_options = PolicyEditOptions(holders=holders, is_unattended=options.yes)
+        propose(options, replace(config, release_keys=listed), edit_options, yes=options.yes)
 
 
 def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:

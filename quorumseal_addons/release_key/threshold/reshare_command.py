@@ -5,7 +5,6 @@ It takes a yes by hand.  Otherwise two members of the root could name new holder
 """
 
 import sys
-from argparse import Namespace
 from collections.abc import Set
 from typing import Final
 
@@ -28,7 +27,7 @@ from quorumseal.rules.policies import all_policies
 from quorumseal.rules.policy_settings import KeyShareHolders
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal_addons.release_key.threshold.creation import add_holder_options, check_wish
+from quorumseal_addons.release_key.threshold.creation import HolderOptions, add_holder_options, check_wish
 from quorumseal_addons.release_key.threshold.dkg import Participant
 from quorumseal_addons.release_key.threshold.resharing import is_handed_on, is_in_use, list_holders
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
@@ -42,8 +41,12 @@ With --holders or --threshold, a member of the root proposes other holders."""
 add_arguments: Final = add_holder_options
 
 
-def run(arguments: Namespace) -> int:
-    with open_host(arguments) as host:
+class Options(HolderOptions):
+    """The options of ``quorumseal release-key reshare``."""
+
+
+def run(options: Options) -> int:
+    with open_host(options) as host:
         with host.log() as (state, history):
             holders, policies = (
                 require_readable(state.settings).holders,
@@ -53,29 +56,29 @@ def run(arguments: Namespace) -> int:
             reason = "The policy has no release key in shares, so there is nothing to hand on"
             command = "quorumseal release-key create --help"
             raise UserFacingError("shares.none", reason, "See how to make one:", command=command)
-        if arguments.holders or arguments.threshold is not None or arguments.one_administrator:
+        if options.holders or options.threshold is not None or options.one_administrator:
             edit_options = PolicyEditOptions(
-                holders=_changed(holders, arguments, state.policy), is_unattended=arguments.yes
+                holders=_changed(holders, options, state.policy), is_unattended=options.yes
             )
-            propose(arguments, plan_of(state.root, state.policy), edit_options)
+            propose(options, plan_of(state.root, state.policy), edit_options, yes=options.yes)
             return ExitCode.DONE
-        screen = Screen(sys.stderr if arguments.json else sys.stdout)
-        needed = _agree(host, holders, policies, screen, yes=arguments.yes)
-    if arguments.json:
+        screen = Screen(sys.stderr if options.json else sys.stdout)
+        needed = _agree(host, holders, policies, screen, yes=options.yes)
+    if options.json:
         print_json({"done": True, "handed_on": needed is None})
     elif needed is None:
         screen.say(Severity.FACT, "The holders of the release key are those of the policy already.")
     else:
         screen.say(Severity.WAITING, f"You agreed. The key changes hands once {needed} of its holders have.")
-        option = home_option(["--home", arguments.home]) if arguments.home else ""
+        option = home_option(["--home", options.home]) if options.home else ""
         screen.command("Your agent and all of theirs must run:", f"quorumseal agent run{option}")
     return ExitCode.DONE
 
 
-def _changed(holders: KeyShareHolders, arguments: Namespace, policy: Policy) -> KeyShareHolders:
-    names = arguments.holders or holders.names
-    needed = holders.needed if arguments.threshold is None else arguments.threshold
-    one_administrator = arguments.one_administrator or holders.one_administrator & names
+def _changed(holders: KeyShareHolders, options: Options, policy: Policy) -> KeyShareHolders:
+    names = options.holders or holders.names
+    needed = holders.needed if options.threshold is None else options.threshold
+    one_administrator = options.one_administrator or holders.one_administrator & names
     check_wish(names, needed, one_administrator, policy)
     return replace(holders, names=names, needed=needed, one_administrator=one_administrator)
 

@@ -44,7 +44,9 @@ _STATUS: Final = _ORG.status_file().strip()
 
 
 def _export(status: str | None) -> set[object]:
-    options = Namespace(bundle="bundle", trust="trust", status=status, to="to", allow_demo=False, json=False)
+    options: Any = Namespace(
+        bundle="bundle", trust="trust", status=status, to="to", allow_demo=False, json=False
+    )
     with patch.object(approvals_command, "datetime", Mock(now=lambda _: AT)):
         approvals_command.run(options)
     return {(path.name, path.read_bytes()) for path in Path("to").iterdir()}

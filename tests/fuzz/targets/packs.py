@@ -2,7 +2,7 @@
 """An audit pack, as ``audit check`` gets it."""
 
 import re
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser
 from contextlib import chdir, redirect_stdout
 from functools import cache
 from io import StringIO
@@ -39,12 +39,13 @@ def check_pack(data: bytes) -> None:
     others = {each: old for each, old in _honest_pack().items() if not _is_in_the_way(each, changed)}
     files, parser = others | {changed: content}, ArgumentParser()
     check_command.add_arguments(parser)
+    parser.set_defaults(json=False)
     with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:
         for each, written in files.items():
             Path("pack", each).parent.mkdir(parents=True, exist_ok=True)
             Path("pack", each).write_bytes(written)
         Path("trust").write_bytes(write_file(_ORG.trust))
-        check_command.run(parser.parse_args(["pack", "--trust", "trust"], Namespace(json=False)))
+        check_command.run(parser.parse_args(["pack", "--trust", "trust"], check_command.Options()))
     check_shown(*screen.getvalue().split("\n"))
     require("Every file of the pack follows" in screen.getvalue(), "pack.changed")
     check_honest(files == _honest_pack(), changed)

@@ -7,6 +7,7 @@ from argparse import Namespace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -231,6 +232,6 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
         agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
         laptops.link.proposals = [laptops.org.propose("carol", log=log, rules=no_veto)]
-        arguments = Namespace(code=None, yes=True, json=True)
+        arguments: Any = Namespace(code=None, yes=True, json=True)
         assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
         assert len(laptops.link.proposals) == 1
