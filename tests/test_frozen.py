@@ -89,7 +89,7 @@ def test_a_value_never_changes() -> None:
     with pytest.raises(AttributeError):
         del point.x
     with pytest.raises(AttributeError):
-        point.z = 2
+        point.z = 2  # type: ignore[attr-defined]
 
 
 def test_another_one_is_made_with_other_fields() -> None:

@@ -74,7 +74,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     policy_file = _choose_policy_file(options)
-    organisation, _ = read_founders(policy_file)
+    organisation, _ = read_founders(policy_file, options.policy or POLICY_FILE)
     if options.policy is not None and organisation != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")

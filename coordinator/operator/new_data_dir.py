@@ -46,7 +46,7 @@ _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem
 _OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\
 # The operator's manual explains each setting.  Paths begin in this directory.
-{organisation}
+{organization}
 {address}  # where agents reach it; invitations name it
 {listen}
 {database}

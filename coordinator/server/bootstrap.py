@@ -30,7 +30,7 @@ def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> t
     """Store the file as it is now, and return the founders.  The log must be empty."""
     path = str(settings.directory.path / POLICY_FILE)
     policy_file = read_policy_file(path)
-    organisation, founders = read_founders(policy_file)
+    organisation, founders = read_founders(policy_file, path)
     if organisation != settings.organisation:
         reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
         raise UserFacingError("usage.settings", reason, "Correct its name there.")

@@ -141,6 +141,7 @@ def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
     def path(name: str) -> Path:
         return directory.path.absolute() / fields.text(name)
 
+    fields.require_known("organization", *{*CoordinatorSettings.__struct_fields__} - {"organisation"})
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or several with commas between them")
     if not _texts(fields, "log_key"):

@@ -35,9 +35,9 @@ def suggest_policy_file(
     return write_policy_config(suggest_plan(organisation, products, roles_of, demo=demo))
 
 
-def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
+def read_founders(policy_file: str, file_name: str = "policy.toml") -> tuple[str, tuple[str, ...]]:
     """Return the organization and whom to invite; refuse a file with which nobody could work."""
-    config = _read_first_plan(policy_file)
+    config = _read_first_plan(policy_file, file_name)
     for name in config.roles_of:
         check_log_origin(f"{config.organisation}/{name}")  # that of a witness
     return config.organisation, tuple(name for name in config.roles_of if name not in config.without_keys)
@@ -92,7 +92,7 @@ def rehearse_founding(config: PolicyConfig, *, at: datetime) -> tuple[Root, Poli
     return read_root(proposal.root_payload or b""), proposal.policy
 
 
-def _read_first_plan(policy_file: str) -> PolicyConfig:
-    config = read_policy_config(policy_file)
+def _read_first_plan(policy_file: str, file_name: str = "policy.toml") -> PolicyConfig:
+    config = read_policy_config(policy_file, file_name)
     check_plan(config, is_founding=True)
     return config

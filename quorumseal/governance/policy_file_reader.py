@@ -2,10 +2,9 @@
 """Read ``policy.toml``.  The comments that ``commented_file`` writes are its reference."""
 
 import re
-import tomllib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from datetime import UTC, date, datetime, time, timedelta
+from datetime import datetime, timedelta
 from typing import Final, TypeVar
 
 from quorumseal.errors import FormatError, InvalidKeyError
@@ -24,28 +23,30 @@ from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_span
 from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.terminal.untrusted_text import visible
+from quorumseal.toml_settings import describe_settings_error, parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20
-_TOP: Final = "document"
+_TOP_LEVEL_KEYS: Final = (
+    *("organization", "people", "machines", "without_keys", "rule", "root", "witnesses", "release_key"),
+    *("demo", "expires", "settings", "sources", "jobs", "accounts", "calendar"),
+)
+_RULE_KEYS: Final = "action", "products", "requesters", "requester_counts", "quorum", "checks", "veto"
 _Read = TypeVar("_Read")
 
 
-def read_policy_config(policy_file: str) -> PolicyConfig:
+def read_policy_config(policy_file: str, file_name: str = "policy.toml") -> PolicyConfig:
     """Return what the file says.  Whether a team could work by it is another question."""
     try:
-        fields = FieldReader(_with_dates_as_text(tomllib.loads(policy_file)), _TOP)
-    except (ValueError, RecursionError) as error:
-        raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
-    try:
+        fields = FieldReader(parse_toml(policy_file, allow_dates=True))
         config = _read_whole(fields)
         fields.require_all_read()
     except FormatError as error:
-        raise mistake(f"The policy has a mistake: {_as_people_count(str(error.facts['detail']))}") from None
+        raise mistake(describe_settings_error(file_name, error)) from None
     return config
 
 
 def _read_whole(fields: FieldReader) -> PolicyConfig:
+    fields.require_known(*_TOP_LEVEL_KEYS)
     organisation = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
     without_keys = _names(fields, "without_keys")
@@ -76,6 +77,7 @@ def _read_roles(table: FieldReader) -> dict[str, frozenset[str]]:
 
 
 def _read_rule(fields: FieldReader) -> Rule:
+    fields.require_known(*_RULE_KEYS, "waivable", "duration")
     action = fields.choice("action", Action)
     quorum = fields.object("quorum")
     checks = _table(fields, "checks")
@@ -110,6 +112,7 @@ def _read_rule(fields: FieldReader) -> Rule:
 
 
 def _read_release_key(fields: FieldReader) -> ReleaseKey:
+    fields.require_known("key", "products")
     listed = ReleaseKey(key=_parse(fields, "key", _read_ssh_line), products=_names(fields, "products"))
     if not listed.products:
         raise FormatError(f"{fields.path('products')} must name a product")
@@ -174,6 +177,8 @@ def _parse_names(fields: FieldReader, name: str) -> tuple[str, ...]:
 def _read_jobs(table: FieldReader) -> list[JsonValue]:
     jobs = {product: table.object(product) for product in sorted(_keys(table))}
     names = "machine", "issuer", "repository", "repository_id", "workflow"
+    for job in jobs.values():
+        job.require_known("provider", *names)
     return [
         {"product": product, "forge": job.text("provider"), **{name: job.text(name) for name in names}}
         for product, job in jobs.items()
@@ -228,27 +233,3 @@ def _names(fields: FieldReader, name: str, usual: Iterable[str] = ()) -> frozens
 def _parse(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> _Read:
     parsed: _Read = text_format(parse).read(fields, name)
     return parsed
-
-
-def _with_dates_as_text(value: object, key: str = "") -> JsonValue:
-    """TOML has dates, times and fractions, which JSON's reader does not know."""
-    match value:
-        case Mapping():
-            return {name: _with_dates_as_text(each, name) for name, each in value.items()}
-        case list():
-            return [_with_dates_as_text(each) for each in value]
-        case int() if value.bit_length() > 64:  # Python reads any in hex, but cannot print them
-            raise ValueError("a number has more than 64 bits")
-        case bool() | int() | str():
-            return value
-        case datetime():
-            return value.isoformat()
-        case date() if key == "expires":
-            return datetime.combine(value, time(), UTC).isoformat()
-    return str(value)
-
-
-def _as_people_count(detail: str) -> str:
-    """Turn ``document.rule[0].quorum`` into ``rule 1, quorum``."""
-    place = detail.removeprefix(_TOP).removeprefix(".")
-    return visible(re.sub(r"^rule\[(\d+)\]\.?", lambda found: f"rule {int(found[1]) + 1}, ", place))

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The one reader of settings.  Each program, and each add-on, reads its own table to the end."""
+"""Loads ``coordinator.toml`` and ``agent.toml``, and rejects settings that nothing reads.
 
-import json
-import tomllib
+The coordinator or the agent reads the top-level keys of its file, and each add-on reads its own table.
+"""
+
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -12,44 +13,49 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
-from quorumseal.terminal.untrusted_text import shell_quote, visible
+from quorumseal.toml_settings import describe_settings_error, parse_toml
 
 _MAX_SETTINGS_BYTES: Final = 1 << 20
 
 
 @contextmanager
 def reading_settings(file: Path, table: str | None = None) -> Iterator[FieldReader]:
-    """Yield the settings before the first table, or those of one table; refuse any that nobody has read."""
-    whole = read_all_settings(file)
-    own: JsonValue = {name: value for name, value in whole.items() if not isinstance(value, dict)}
+    """Yield a reader for one table of a settings file, or for the top-level keys if no table is given.
+
+    A table that is not in the file is treated as empty.
+
+    Raises:
+        UserFacingError: If a setting is invalid, or if the ``with`` block leaves a setting unread.
+    """
+    settings = read_all_settings(file)
+    top_level: JsonValue = {name: value for name, value in settings.items() if not isinstance(value, dict)}
     try:
-        fields = FieldReader(own) if table is None else FieldReader(whole.get(table, {}), table)
+        fields = FieldReader(top_level) if table is None else FieldReader(settings.get(table, {}), table)
         yield fields
         fields.require_all_read()
     except FormatError as error:
-        raise _mistake(file, error) from None
+        raise _settings_error(file, error) from None
 
 
 def read_all_settings(file: Path) -> dict[str, JsonValue]:
-    """Return them unchecked, for a look at what somebody else reads."""
+    """Parse a whole settings file without validating its keys or values."""
     try:
-        written = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
-        return dict(json.loads(json.dumps(written, default=lambda _: None)))  # no setting is a date
-    except (FormatError, ValueError, RecursionError) as error:
-        raise _mistake(file, error) from None
+        return parse_toml(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
+    except UnicodeDecodeError:
+        raise _settings_error(file, FormatError("it is not UTF-8 text")) from None
+    except FormatError as error:
+        raise _settings_error(file, error) from None
 
 
 def require_known_tables(file: Path, known: Collection[str]) -> None:
-    """Refuse a table that nobody reads: misspelt, it would leave its add-on off without a word."""
+    """Raise an error if a settings file has an unknown table, because a typo would leave an add-on off."""
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
-            reason = f"Nothing reads the table [{visible(name)}] of {shell_quote(str(file))}"
-            next_step = f"Rename it, and restart. Known: {', '.join(known)}." if known else "Remove it."
-            raise UserFacingError("usage.settings", reason, next_step)
+            reason = describe_settings_error(str(file), FormatError(f"[{name}] is not a known table"))
+            fix = f"Rename it to one of these, then restart: {', '.join(known)}." if known else "Remove it."
+            raise UserFacingError("usage.settings", reason, fix)
 
 
-def _mistake(file: Path, error: Exception) -> UserFacingError:
-    detail = error.facts["detail"] if isinstance(error, FormatError) else error
-    reason = f"{shell_quote(str(file))} has a mistake: {visible(str(detail))}"
-    next_step = "Correct it; or if it is for a newer Quorumseal, install that."
-    return UserFacingError("usage.settings", reason, next_step)
+def _settings_error(file: Path, error: FormatError) -> UserFacingError:
+    next_step = "Correct the file. If it was written for a newer version of Quorumseal, install that version."
+    return UserFacingError("usage.settings", describe_settings_error(str(file), error), next_step)

@@ -2,15 +2,15 @@
 """The coordinator signs a request for a job that has no key, if the job's token fits the policy."""
 
 import asyncio
-import json
 import os
 import re
 import threading
-from base64 import urlsafe_b64decode
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from functools import partial
 from typing import Any, Final
+
+import jwt
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.rpc import AdmittedJob
@@ -49,6 +49,7 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "ci") as fields:
         if not fields.names():
             return
+        fields.require_known("job_key")
         source = resolve_source(fields.text("job_key"), host.settings_file.parent)
     key = open_key(source, bytes)
     host.admit_jobs(OidcAdmission(host, key).admit)
@@ -131,7 +132,7 @@ class OidcAdmission:
 
 def _read_claims(token: bytes) -> Any:
     """Of a token that was checked.  Not its bytes tell it from others: a signature has several spellings."""
-    return json.loads(urlsafe_b64decode(token.split(b".")[1] + b"=="))
+    return jwt.decode(token, options={"verify_signature": False})
 
 
 def _draft_request(

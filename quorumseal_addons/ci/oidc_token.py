@@ -2,15 +2,14 @@
 """A forge's token says which job asked for exactly this release.  The coordinator and each agent check it."""
 
 import re
-from base64 import urlsafe_b64decode
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
-from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey, RSAPublicNumbers
-from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
+from jwt import InvalidSignatureError, PyJWS, PyJWTError
+from jwt.algorithms import RSAAlgorithm
+from jwt.utils import base64url_decode
 
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import Frozen, field
@@ -101,7 +100,7 @@ def open_token(
         if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
             raise _error("exp", "The token was not valid at the time of the request", "Run the job again.")
         number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
-    except (FormatError, ValueError):
+    except (FormatError, PyJWTError, ValueError):
         raise _error("form", f"This is no token of a job at {job.host}") from None
     if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
         raise _error("form", "The token names no account, or no commit")
@@ -126,36 +125,33 @@ def fetch_keys(issuer: str) -> IssuerKeys:
     try:
         listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")
         return {fields.text("kid"): _read_key(fields) for fields in listed if fields.text("kty") == "RSA"}
-    except (HttpRequestError, FormatError, ValueError) as error:
+    except (HttpRequestError, FormatError, PyJWTError, ValueError) as error:
         why = error if isinstance(error, HttpRequestError) else "its answer is no list of keys"
         reason = f"The keys of {issuer} cannot be fetched: {why}"
         raise UserFacingError("job.issuer", reason, "Try again when it can be reached.") from None
 
 
 def _read_key(key: FieldReader) -> RSAPublicKey:
-    exponent, modulus = (int.from_bytes(_decode(key.text(name).encode())) for name in ("e", "n"))
-    return RSAPublicNumbers(exponent, modulus).public_key()
+    return cast(RSAPublicKey, RSAAlgorithm.from_jwk({name: key.text(name) for name in ("kty", "e", "n")}))
 
 
 def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
     """The token chooses only among the issuer's keys: no algorithm, and no key of its own."""
     if not (parts := _TOKEN.fullmatch(token)):
         raise FormatError("expected three parts")
-    header = FieldReader(read_json(_decode(parts[1])))
+    header = FieldReader(read_json(base64url_decode(parts[1])))
     header.require_constant("alg", "RS256")
     if "crit" in header:
         raise FormatError("expected no extension")
     if (key := keys.get(header.text("kid"))) is None:
         raise _error("kid", "The issuer does not list the token's key, or no longer", "Run the job again.")
     try:
-        key.verify(_decode(parts[3]), token[: parts.end(2)], PKCS1v15(), SHA256())
-    except InvalidSignature:
+        payload = PyJWS(options={"verify_signature": True, "enforce_minimum_key_length": True}).decode(
+            token, key, algorithms=["RS256"]
+        )
+    except InvalidSignatureError:
         raise _error("signature", "The issuer did not sign the token") from None
-    return FieldReader(read_json(_decode(parts[2])))
-
-
-def _decode(text: bytes) -> bytes:
-    return urlsafe_b64decode(text + b"=" * (-len(text) % 4))
+    return FieldReader(read_json(payload))
 
 
 def _error(

@@ -40,6 +40,7 @@ def read_pages_settings(file: Path) -> PagesSettings | None:
     if "dashboard" not in read_all_settings(file):  # an empty table counts
         return None
     with reading_settings(file, "dashboard") as fields:
+        fields.require_known("url", "approval_page", "behind_sign_in", "listen")
         url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
         if not url and (approval_page or behind_sign_in):

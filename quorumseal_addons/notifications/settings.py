@@ -20,6 +20,7 @@ from quorumseal_addons.notifications.webhooks import SlackChannel, WebhookChanne
 ADD_ON: Final = "notifications"
 MAX_CHANNELS: Final = 16
 _MAX_SECRET_BYTES: Final = 4096
+_EMAIL_KEYS: Final = "server", "security", "sender", "user", "password_file"
 _SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5})")
 
 
@@ -45,7 +46,8 @@ class NotificationSettings(Frozen):
 
 
 def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
-    names = [name for name in fields.names() if name != "dashboard"]
+    names = [name for name in fields.names() if name != "dashboard" and isinstance(fields.value(name), dict)]
+    fields.require_known("dashboard", *names)
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
     pages = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
@@ -56,6 +58,7 @@ def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
 
 
 def _read_channel(fields: FieldReader, directory: Path) -> Channel:
+    fields.require_known("kind", "authorities", "to", "url", "url_file", "secret_file", *_EMAIL_KEYS)
     kind = fields.choice("kind", ChannelKind)
     try:
         tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None

@@ -40,6 +40,7 @@ class TimestampAuthority(Frozen):
 
     @classmethod
     def read(cls, fields: FieldReader, directory: Path) -> Self:
+        fields.require_known("url", "root")
         try:
             url = read_http_address(fields.text("url"))
         except ValueError:

@@ -120,7 +120,7 @@ def run(options: Options) -> int:
 
 
 def read_policy_file(path: str) -> PolicyConfig:
-    return read_policy_config(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"))
+    return read_policy_config(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"), path)
 
 
 def draft_checked(

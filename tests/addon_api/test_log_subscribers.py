@@ -72,5 +72,5 @@ def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
 def test_a_misspelt_table_is_not_passed_over(tmp_path: Path) -> None:
     (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[dashboard]\n[timestamp]')
     require_known_tables(file, ["dashboard", "timestamp"])
-    with pytest.raises(UserFacingError, match=r"Nothing reads the table \[timestamp\]"):
+    with pytest.raises(UserFacingError, match=r"\[timestamp\] is not a known table"):
         require_known_tables(file, ["dashboard", "timestamps"])

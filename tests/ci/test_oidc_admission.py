@@ -103,8 +103,8 @@ def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(en
 def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
     entrance.send(token := entrance.mint())
     entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
-    respelt = token[:-1] + bytes([token[-1] + 1])  # the last four bits of base64 say nothing
-    assert [error_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
+    respelt = token[:-1] + bytes([token[-1] + 1])  # PyJWT rejects base64 whose unused bits are not zero.
+    assert [error_of(entrance.send, sent).code for sent in (token, respelt)] == ["job.used", "job.token"]
     entrance.send(entrance.mint(jti="run again"))
     assert [ceremony_state.ending for ceremony_state in entrance.cases()] == ["rejected", None]
 

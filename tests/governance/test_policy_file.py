@@ -18,7 +18,7 @@ TOP = 'organization = "acme"'
     ("old", "new"),
     [
         ("", ""),
-        (TOP, f"{TOP}\ndrill = true\nexpires = 2027-06-01T10:30:00.5+02:00"),
+        (TOP, f"{TOP}\ndemo = true\nexpires = 2027-06-01T10:30:00.5+02:00"),
         ("[root]", '[witnesses]\nmembers = ["ci", "bob"]\nthreshold = 2\n[root]'),
         (
             "[settings]",
@@ -59,7 +59,7 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         ("pat = []", "pat = " + "[" * 5000, "not TOML"),
         pytest.param("threshold = 2", "threshold = " + "9" * 5000, "not TOML", id="5000 digits"),
         pytest.param("threshold = 2", "threshold = 0x" + "f" * 5000, "more than 64 bits", id="5000 in hex"),
-        (TOP, "", "organisation is missing"),
+        (TOP, "", "organization is missing"),
         ("threshold = 2", "treshold = 2", "root.treshold is not a known field"),
         ("threshold = 2", "threshold = 0", "root.threshold: expected an integer, 1 to 64, got 0"),
         ("threshold = 2", "threshold = 1.5", "root.threshold: expected an integer"),
@@ -74,9 +74,9 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         ),
         ('products = ["gadget"]', "products = []", "rule 3, products must name a product"),
         ("checks = { security", "checks = { legal", "rule 3, checks.legal: this role is not in the quorum"),
-        ('veto = ["security"]', 'duration = "1d"', "rule 1, lasts: only break-glass and hold"),
-        ('"2d"', '"15d"', "rule 3, lasts: expected at most 14d"),
-        ('"2d"', '"2bd"', "rule 3, lasts: this runs by the clock"),
+        ('veto = ["security"]', 'duration = "1d"', "rule 1, duration: only break-glass and hold"),
+        ('"2d"', '"15d"', "rule 3, duration: expected at most 14d"),
+        ('"2d"', '"2bd"', "rule 3, duration: this runs by the clock"),
         ("[settings]", '[settings]\ndeadline = "soon"', "settings.deadline: write a time such as"),
         ("[settings]", "[settings]\nagents = []", "settings.agents is not a known field"),
         (

@@ -108,11 +108,20 @@ class FieldReader:
             raise self.invalid_field(name, "a list")
         return value
 
+    def require_known(self, *names: str) -> None:
+        """Raise an error if the object has a field that is not among the given names.
+
+        Call this before reading a file that people edit, so that the error for a misspelled required key
+        names the misspelling instead of the missing key.
+        """
+        for name in self._values:
+            if name not in names:
+                raise FormatError(f"{self.path(name)} is not a known field")
+
     def require_all_read(self) -> None:
         """Refuse unread fields, here and in the objects read from here."""
-        for name in self._values:
-            if name not in self._read:
-                raise FormatError(f"{self.path(name)} is not a known field")
+        if not self._read.issuperset(self._values):
+            self.require_known(*self._read)
         for child in self._children:
             child.require_all_read()
 

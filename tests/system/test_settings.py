@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An outdated or unknown setting gets an error that names the file and the key, in every settings file."""
+
+import re
+import threading
+from collections.abc import Callable
+from importlib import import_module
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from coordinator.server.settings import in_directory, read_settings
+from quorumseal.cli.command_table import COORDINATOR_TABLES
+from quorumseal.errors import QuorumsealError
+from quorumseal.system.settings import require_known_tables
+from signer_agent.home.home import AgentHome, AgentSettings
+from signer_agent.organization.edit_command import read_policy_file
+from tests.governance.harness import FILE as POLICY
+
+COORDINATOR = """organization = "acme"
+listen = "127.0.0.1:7443"
+address = "quorumseal.example:7443"
+database = "log.sqlite"
+log_key = "log.key"
+high_water_mark = "mark"
+tls_certificate = "tls.pem"
+tls_key = "tls.key"
+"""
+AGENT = 'name = "bob"\norganization = "acme"\ncoordinator = "a.example:7443"\nagent_key = "agent.key"\n'
+JOB = """
+[jobs.widget]
+provider = "github"
+machine = "ci"
+issuer = "https://token.actions.githubusercontent.com"
+repository = "github.com/acme/widget"
+repository_id = "1"
+workflow = ".github/workflows/release.yml"
+"""
+
+
+def read_coordinator_file(file: Path) -> None:
+    with in_directory(str(file.parent)) as directory:
+        read_settings(directory)
+    require_known_tables(file, COORDINATOR_TABLES)
+
+
+FILES: dict[str, tuple[str, Callable[[Path], object]]] = {
+    "coordinator.toml": (COORDINATOR, read_coordinator_file),
+    "agent.toml": (AGENT, lambda file: AgentHome(file.parent).read_settings()),
+    "edited.toml": (POLICY + JOB, lambda file: read_policy_file(str(file))),
+}
+
+
+def error_naming(file: Path, key: str) -> pytest.RaisesExc[QuorumsealError]:
+    pattern = rf"{re.escape(str(file))} has an error: .*\b{key}\]? is not a known (field|table)"
+    return pytest.raises(QuorumsealError, match=pattern)
+
+
+@pytest.mark.parametrize(
+    ("name", "valid", "invalid", "key"),
+    [
+        *((name, "organization =", "organisation =", "organisation") for name in FILES),
+        *((name, "organization =", "drill = true\norganization =", "drill") for name in FILES),
+        *((name, r"\Z", f"\n[{table}]", table) for name in FILES for table in ("terms", "pages", "forges")),
+        ("coordinator.toml", "tls_key =", "tls-key =", "tls-key"),
+        ("coordinator.toml", "tls_key =", 'directory = "a"\ntls_key =', "directory"),
+        ("agent.toml", "agent_key =", "identity =", "identity"),
+        ("edited.toml", r"\[settings\]", "[terms]", "terms"),
+        ("edited.toml", r"\[settings\]", "[settings]\nturns = []", "turns"),
+        ("edited.toml", r"\[people\]", "[persons]", "persons"),
+        ("edited.toml", "duration =", "lasts =", "lasts"),
+        ("edited.toml", "quorum =", "needs =", "needs"),
+        ("edited.toml", "provider =", "forge =", "forge"),
+    ],
+)
+def test_an_unknown_key_is_named(tmp_path: Path, name: str, valid: str, invalid: str, key: str) -> None:
+    file, (text, read) = tmp_path / name, FILES[name]
+    file.write_text(text)
+    read(file)
+    file.write_text(re.sub(valid, invalid, text, count=1))
+    with error_naming(file, key):
+        read(file)
+
+
+@pytest.mark.parametrize(
+    ("module", "table", "key"),
+    [
+        ("notifications.service", '[notifications]\npages = "https://a.example"', "pages"),
+        ("notifications.service", '[notifications.chat]\ntype = "slack"', "type"),
+        ("ci.oidc_admission", '[ci]\nkey = "job.key"', "key"),
+        ("timestamps.service", '[timestamps]\naddress = "https://a.example"', "address"),
+        ("images.service", "[images]\nregistry = []", "registry"),
+        ("exports.service", "[exports]\napproval = true", "approval"),
+    ],
+)
+def test_an_unknown_key_of_an_add_on_is_named(tmp_path: Path, module: str, table: str, key: str) -> None:
+    (file := tmp_path / "coordinator.toml").write_text(table)
+    with error_naming(file, key):
+        import_module(f"quorumseal_addons.{module}").serve(Mock(settings_file=file), threading.Event())
+
+
+def test_an_agent_reads_the_settings_that_it_wrote(tmp_path: Path) -> None:
+    home = AgentHome(tmp_path)
+    settings = AgentSettings(name="bob", organisation="acme", coordinator="a:1", agent_key=tmp_path / "key")
+    home.write_settings(settings)
+    assert home.read_settings() == settings
+
+
+@pytest.mark.parametrize(
+    ("variable", "expected"),
+    [("QUORUMSEAL_DATA_DIR", "data"), ("QUORUMSEAL_FOLDER", "quorumseal-coordinator")],
+)
+def test_only_the_current_variable_selects_the_data_directory(
+    monkeypatch: pytest.MonkeyPatch, variable: str, expected: str
+) -> None:
+    monkeypatch.delenv("QUORUMSEAL_DATA_DIR", raising=False)
+    monkeypatch.setenv(variable, "data")
+    with in_directory(None) as directory:
+        assert directory.path == Path(expected)
