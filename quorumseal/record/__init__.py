@@ -1,7 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One record of a release, from which every screen is drawn.
+"""Builds the release record, which summarizes everything that the log says about one product version.
 
-``record`` makes it from a version's cases: ``requests`` has one part for each ceremony, ``timeline`` what
-happened.  ``findings`` is what an approver's machine showed, ``attached`` reads that and people's texts, and
-``marks`` says what a line is worth.  Who is awaited, and how a release stands, is judged by ``rules`` alone.
+The terminal, the dashboard, notifications, and audit packs all display this record, so they cannot disagree
+about a release. The record is also the output of ``--json``, so its field names are a public interface.
+
+``record.make_record`` builds the record from all requests for the version, including holds and revocations.
+It uses ``requests`` to summarize each request and its approvals, and ``timeline`` to list the events.
+``findings`` defines the review results that approvers sign, and ``severity`` ranks them. ``attachments``
+reads the findings and free-form text that signed statements refer to by digest.
+
+This package only collects facts. ``quorumseal.rules`` decides who can approve a request and whether a
+release is valid.
 """

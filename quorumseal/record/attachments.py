@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What statements name by digest: texts and findings.  Only bytes with that digest are believed."""
+"""Reads the reasons, incident reports, and findings that signed statements refer to by digest.
+
+An attachment is used only if its content matches the signed digest, so a malicious coordinator cannot
+substitute different text. If the coordinator withholds an attachment, the record shows that it is missing.
+"""
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
@@ -7,25 +11,25 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Approval, Decision, Request
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, as_others_read_it, read_findings
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, as_unverified_claim, read_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
 
 MAX_TEXT_CHARS: Final = 4000
-_MAX_REMEMBERED_BYTES: Final = 8 << 10
+_MAX_CACHED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
-    code="findings-missing", mark=Severity.CRITICAL, says="What was found is missing, or cannot be read"
+    code="findings-missing", mark=Severity.CRITICAL, says="The signed findings are missing or unreadable"
 )
 NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
-"""Warnings about one machine, or about what came after an approval."""
+"""Warnings that honest reviewers can differ on, because they depend on the computer or the time of review."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
 UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"
 
 
 class AttachmentSet:
-    """The attachments at hand."""
+    """A collection of attachments, keyed by digest, with methods that parse them and cache the results."""
 
     def __init__(self, attachments: Mapping[str, Attachment]) -> None:
         self._attachments = attachments
@@ -33,6 +37,7 @@ class AttachmentSet:
         self._notes: dict[str, DecisionNotes | Unreadable] = {}
 
     def notes(self, decision: Decision) -> DecisionNotes | Unreadable:
+        """Return a decision's parsed notes, which contain the digests of its reason and its findings."""
         if decision.digest not in self._notes:
             self._notes[decision.digest] = decision_notes(decision)
         return self._notes[decision.digest]
@@ -48,6 +53,7 @@ class AttachmentSet:
         return notes.renews if isinstance(decision, Approval) and isinstance(notes, DecisionNotes) else None
 
     def text(self, digest: str | None) -> str | None:
+        """Return a text attachment (truncated if long), a placeholder if it is missing, or None for None."""
         if digest is None:
             return None
         content = self._find_content(digest)
@@ -57,13 +63,13 @@ class AttachmentSet:
         return text if len(text) <= MAX_TEXT_CHARS else text[: MAX_TEXT_CHARS - 1] + "…"
 
     def findings(self, decision: Decision) -> tuple[Finding, ...]:
-        """Return what a signer was shown."""
+        """Return the findings that the signer saw before signing a decision."""
         if decision.digest not in self._findings:
             self._findings[decision.digest] = self._findings_of(decision)
         return self._findings[decision.digest]
 
     def despite(self, decision: Decision) -> tuple[str, ...]:
-        """Return the codes of the warnings that an approval was given despite."""
+        """Return the codes of the warnings that an approver accepted. A rejection accepts no warnings."""
         found = self.findings(decision) if isinstance(decision, Approval) else ()
         return tuple(dict.fromkeys(finding.code for finding in found if finding.is_warning))
 
@@ -73,32 +79,33 @@ class AttachmentSet:
             return (MISSING_FINDINGS,)
         digest = notes.findings
         if digest is None and not isinstance(decision, Approval):
-            return ()  # a no needs no look at the files
+            return ()  # A signer can reject a request without reviewing its files.
         return self.read_findings(digest)
 
     def read_findings(self, digest: str | None) -> tuple[Finding, ...]:
+        """Return the findings in an attachment, or only ``MISSING_FINDINGS`` if it is absent or malformed."""
         content = self._find_content(digest or "") or b""
-        is_usual = len(content) <= _MAX_REMEMBERED_BYTES
-        return _read_remembered(content) if is_usual else _read_as_others(content)
+        is_small = len(content) <= _MAX_CACHED_BYTES
+        return _read_as_claims_cached(content) if is_small else _read_as_claims(content)
 
     def _find_content(self, digest: str) -> bytes | None:
         found = self._attachments.get(digest)
         return found.content if found is not None and found.digest == digest else None
 
 
-def _read_as_others(content: bytes) -> tuple[Finding, ...]:
+def _read_as_claims(content: bytes) -> tuple[Finding, ...]:
     try:
-        return tuple(map(as_others_read_it, read_findings(content)))
+        return tuple(map(as_unverified_claim, read_findings(content)))
     except QuorumsealError:
         return (MISSING_FINDINGS,)
 
 
-_read_remembered: Final = lru_cache(maxsize=1024)(_read_as_others)
-"""The approvers of one release mostly find the same."""
+_read_as_claims_cached: Final = lru_cache(maxsize=1024)(_read_as_claims)
+"""Caching helps because the approvers of a release usually sign identical findings."""
 
 
 def shown_digests(ceremony_state: CeremonyState) -> Iterator[str | None]:
-    """Yield what a record reads of a case."""
+    """Yield the digest of each reason, findings list, and report in a ceremony, or None if one is not set."""
     if not isinstance(ceremony_state.notes, Unreadable):
         yield ceremony_state.notes.reason
     for decision in ceremony_state.ceremony.decisions:

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an approver's machine found and showed.  Their decision signs it, as an attachment."""
+"""Defines findings, which are the results of an approver's local review of a request.
+
+The findings that an approver saw are saved as an attachment, and the approver's signed decision includes
+the attachment's digest. Other signers and auditors can therefore see which warnings the approver accepted.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Annotated, Final
@@ -15,11 +19,18 @@ MAX_QUOTES: Final = 3
 MAX_FINDING_CHARS: Final = 200
 MAX_FINDINGS_BYTES: Final = 256 << 10
 COLLEAGUE_WARNED: Final = "colleague-warned"
-"""The code by which one signs for the warnings that only others found."""
+"""The code of the finding with which an approver acknowledges warnings that only other signers reported."""
 
 
 class Finding(JsonObject):
-    """One thing that one machine found out.  To everybody else, its words are foreign text."""
+    """One result of a review. On any computer other than the reviewer's, its text is untrusted.
+
+    Attributes:
+        code: A stable identifier for the type of finding, such as ``files-missing``.
+        mark: The severity.
+        says: A one-line description. Other people read it, so it must not say "you" or "this computer".
+        quotes: Supporting details from the reviewed files, such as file names.
+    """
 
     code: Name
     mark: Severity
@@ -28,12 +39,12 @@ class Finding(JsonObject):
 
     @property
     def is_warning(self) -> bool:
-        """Whether an approval is given despite it."""
+        """Whether this is a warning or a critical finding, which an approver must explicitly accept."""
         return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     @property
     def is_calm(self) -> bool:
-        """Whether a screen may fold it away."""
+        """Whether the finding is only informational, so that a screen may hide it to save space."""
         return not self.is_warning and self.mark is not Severity.UNKNOWN
 
     def check(self) -> None:
@@ -41,7 +52,7 @@ class Finding(JsonObject):
 
 
 class Findings(Document):
-    """The content of the attachment."""
+    """The attachment that lists the findings for one decision."""
 
     TYPE = "https://quorumseal.dev/findings/v1"
 
@@ -49,29 +60,33 @@ class Findings(Document):
 
 
 def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
-    """Return findings as they are shown and signed: each once, short, the worst first, and not too many."""
+    """Deduplicate and truncate findings, and sort them with the most severe first, for display and signing.
+
+    If there are more than ``MAX_FINDINGS``, the least severe are replaced with one finding that counts them.
+    """
     arranged = sorted(dict.fromkeys(map(_shorten, findings)), key=lambda finding: finding.mark.rank)
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
-    kept, left = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
-    severity = Severity.FACT if left[0].is_calm else left[0].mark
-    return (
-        *kept,
-        Finding(code="more-findings", mark=severity, says=f"{len(left):,} more findings have no room"),
+    included, omitted = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
+    severity = Severity.FACT if omitted[0].is_calm else omitted[0].mark
+    summary = Finding(
+        code="more-findings", mark=severity, says=f"{len(omitted):,} more findings were omitted"
     )
+    return (*included, summary)
 
 
-def as_others_read_it(finding: Finding) -> Finding:
-    """What one machine has proved is, to everybody else, its owner's word."""
+def as_unverified_claim(finding: Finding) -> Finding:
+    """Downgrade a verified finding to a claim, because only the reviewer's own computer verified it."""
     return replace(finding, mark=Severity.CLAIM) if finding.mark is Severity.PROVED else finding
 
 
 def write_findings(findings: Sequence[Finding]) -> bytes:
-    """Return the content of the attachment."""
+    """Serialize findings as the content of an attachment."""
     return write_file(Findings(findings=arrange_findings(findings)))
 
 
 def read_findings(content: bytes) -> tuple[Finding, ...]:
+    """Parse a findings attachment. Raises ``QuorumsealError`` if it is malformed or too large."""
     require(len(content) <= MAX_FINDINGS_BYTES, "format.malformed")
     return read_file(content, Findings).findings
 
@@ -82,6 +97,6 @@ def _shorten(finding: Finding) -> Finding:
 
 
 def _shorten_text(text: str) -> str:
-    """A file's name may hold a lone surrogate, which no document can."""
+    """Truncate text, and replace lone surrogates, which can occur in file names but not in valid UTF-8."""
     short = text if len(text) <= MAX_FINDING_CHARS else text[: MAX_FINDING_CHARS - 1] + "…"
     return short.encode(errors="replace").decode()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The one record of a release.  Terminal, pages, notifications and audit packs only draw it."""
+"""Defines the release record, and builds it from all requests for one version of a product."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
@@ -25,35 +25,38 @@ from quorumseal.rules.validity import Validity, ValidityResult, standing_of
 
 
 class ReleaseState(StrEnum):
-    """How a release stands."""
+    """The overall status of a release."""
 
     WAITING = "waiting"
     APPROVED = "approved"
-    """It waits for a witness."""
+    """The release has its quorum, but its bundle is not published until witnesses cosign the log."""
     PUBLISHED = "published"
     REJECTED = "rejected"
     EXPIRED = "expired"
     CANCELLED = "cancelled"
     HELD = "held"
     REVOKED = "revoked"
-    """Itself, or a key that its approval needs."""
+    """The release itself was revoked, depends on a revoked key, or was not carried over to a new log."""
     LAPSED = "lapsed"
+    """The release's break-glass approval expired without being ratified."""
 
 
 class Verdict(Frozen):
-    """The first line of every screen."""
+    """A summary of a release's status, which is shown on the first line of its screens."""
 
     state: ReleaseState
     condition: Validity | None
-    """More exactly, once a release has had its quorum."""
+    """The detailed validity of the release, or None if the release has not been approved."""
     break_glass: bool
     until: datetime | None
+    """When the current state ends, such as at a request's deadline or at the end of a hold."""
     alarms: int
+    """The number of critical findings."""
     warnings: int
 
 
 class PendingAction(StrEnum):
-    """What a release may need of somebody, the most pressing last."""
+    """An action that someone may need to take on a release, listed from least to most urgent."""
 
     REPORT = "report"
     RATIFY = "ratify"
@@ -67,7 +70,7 @@ class PendingAction(StrEnum):
 
 
 class NextStep(Frozen):
-    """Who should do what; only people who can."""
+    """A pending action, the people who are able to take it, and the digest of the request it applies to."""
 
     who: tuple[str, ...]
     do: PendingAction
@@ -75,16 +78,19 @@ class NextStep(Frozen):
 
 
 class ReleaseRecord(Frozen):
-    """Never signed, never stored; ``plain`` of it is what ``--json`` prints."""
+    """Everything that the log says about one version of a product at the time ``as_of``.
+
+    A record is computed on demand, and is never signed or stored. ``--json`` prints its fields.
+    """
 
     product: str
     version: str
     as_of: datetime
     verdict: Verdict
     main: str
-    """The digest of the request that the verdict, the findings and the files are about."""
+    """The digest of the main request, which ``verdict``, ``findings``, and ``files`` describe."""
     requests: tuple[RequestRecord, ...]
-    """The oldest first."""
+    """All requests for this version, from oldest to newest."""
     findings: tuple[SharedFinding, ...]
     timeline: tuple[TimelineEvent, ...]
     files: tuple[NamedDigest, ...]
@@ -94,14 +100,15 @@ class ReleaseRecord(Frozen):
 
     @property
     def is_stopped(self) -> bool:
-        """Whether consumers must be told not to take it."""
+        """Whether the release is revoked or on hold, in which case users must be told not to use it."""
         return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
 
     def request(self, digest: str) -> RequestRecord:
+        """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
         return {request.digest: request for request in self.requests}[digest]
 
     def awaits(self, name: str) -> bool:
-        """Whether an open request waits for this signer's decision, or could still be vetoed by them."""
+        """Return whether the named signer can currently approve or veto an open request for this release."""
         return any(
             name in step.who and step.do in (PendingAction.DECIDE, PendingAction.VETO) for step in self.next
         )
@@ -118,43 +125,46 @@ _STATES: Final = {
     Validity.LAPSED: ReleaseState.LAPSED,
     Validity.UNWITNESSED: ReleaseState.EXPIRED,
 }
-"""Of several commits of one version, the first of these speaks for it."""
+"""Maps validity to a release state. If a version was approved several times, the first match is reported."""
 _ABORTED: Final = {EndReason.REJECTED: ReleaseState.REJECTED, EndReason.EXPIRED: ReleaseState.EXPIRED}
-_MENDED_BY_ASKING: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
+_FIXED_BY_NEW_REQUEST: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
 
 
-def digests_to_read(cases: Sequence[CeremonyState]) -> frozenset[str]:
-    """Return the attachments that a record shows: reasons, findings and reports, but no evidence."""
-    return frozenset(digest for ceremony_state in cases for digest in shown_digests(ceremony_state) if digest)
+def digests_to_read(ceremonies: Sequence[CeremonyState]) -> frozenset[str]:
+    """Return the digests of the reasons, findings, and incident reports that ``make_record`` needs."""
+    return frozenset(digest for ceremony in ceremonies for digest in shown_digests(ceremony) if digest)
 
 
 def make_record(
-    cases: Sequence[CeremonyState],
+    ceremonies: Sequence[CeremonyState],
     state: LogState,
     history: LogHistory,
     attachments: Mapping[str, Attachment],
     *,
     at: datetime,
 ) -> ReleaseRecord:
-    """Make the record of one version from all its cases, with the attachments of ``digests_to_read``."""
-    attached, by_digest = (
-        AttachmentSet(attachments),
-        {ceremony_state.request.digest: ceremony_state for ceremony_state in cases},
-    )
-    released = (
-        ceremony_state
-        for ceremony_state in cases
-        if ceremony_state.is_committed and ceremony_state.request.action.releases
-    )
-    standings = {
-        ceremony_state.request.digest: standing_of(ceremony_state, state, history, at=at)
-        for ceremony_state in released
+    """Build the release record for one version of a product.
+
+    Args:
+        ceremonies: The state of every request for the version, from oldest to newest. Must not be empty.
+        state: The current state of the log.
+        history: The log's earlier entries.
+        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record marks any
+            attachment that is absent as missing.
+        at: The time at which to evaluate deadlines and validity.
+    """
+    attached = AttachmentSet(attachments)
+    by_digest = {ceremony.request.digest: ceremony for ceremony in ceremonies}
+    validities = {
+        ceremony.request.digest: standing_of(ceremony, state, history, at=at)
+        for ceremony in ceremonies
+        if ceremony.is_committed and ceremony.request.action.releases
     }
-    void = {digest: result.void_keys for digest, result in standings.items()}
-    requests = tuple(record_requests(cases, void, state, history, attached, at=at))
-    main = _choose_main(requests, standings)
-    ceremony_state, validity = by_digest[main.digest], standings.get(main.digest)
-    verdict = _judge(main, ceremony_state, validity, at)
+    void_keys = {digest: validity.void_keys for digest, validity in validities.items()}
+    requests = tuple(record_requests(ceremonies, void_keys, state, history, attached, at=at))
+    main = _choose_main(requests, validities)
+    ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
+    verdict = _make_verdict(main, ceremony_state, validity, at)
     events = (
         event
         for request in requests
@@ -171,21 +181,27 @@ def make_record(
         findings=main.findings,
         timeline=tuple(sorted(events, key=lambda event: event.at)),
         files=main.files,
-        evidence=tuple(NamedDigest(name=each.name, digest=each.attachment) for each in evidence),
+        evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
         witnesses=tuple(sorted(ceremony_state.witnessed)),
         next=(
-            *_steps_after(ceremony_state, verdict, requests, cases, state),
-            *_steps_of_open(requests, by_digest, state),
-            *_steps_after_policy_change(requests, cases, state, history, at),
+            *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
+            *_open_request_steps(requests, by_digest, state),
+            *_steps_after_policy_change(requests, ceremonies, state, history, at),
         ),
     )
 
 
-def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, ValidityResult]) -> RequestRecord:
-    """What consumers may have comes before what is asked for, so no new request hides a revocation."""
+def _choose_main(
+    requests: Sequence[RequestRecord], validities: Mapping[str, ValidityResult]
+) -> RequestRecord:
+    """Choose the request that determines the release's status.
+
+    A request that users may already have a bundle for takes priority over an open request. Otherwise, someone
+    could hide a revocation by making a new request for the same version.
+    """
 
     def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
-        validity = standings.get(request.digest)
+        validity = validities.get(request.digest)
         if validity is None or validity.condition is Validity.UNWITNESSED:
             has_stopped = request.ending is EndReason.COMMITTED and request.action is Action.REVOKE
             return True, not has_stopped, not request.is_open, not request.action.releases
@@ -194,14 +210,15 @@ def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, Vali
     return min(reversed(requests), key=rank)
 
 
-def _judge(
+def _make_verdict(
     main: RequestRecord, ceremony_state: CeremonyState, validity: ValidityResult | None, at: datetime
 ) -> Verdict:
     state = ReleaseState.WAITING
     ends: datetime | None = main.commits_at or main.deadline
     if validity is not None:
         state, ends = _STATES[validity.condition], validity.until
-    elif main.ending is EndReason.COMMITTED:  # it stops a release whose entries were lost with a log
+    elif main.ending is EndReason.COMMITTED:
+        # This is a hold or revocation of a release whose own entries were lost with an earlier log.
         ends = ceremony_state.ceremony.until
         state = (
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
@@ -219,14 +236,15 @@ def _judge(
     )
 
 
-def _steps_after(
+def _follow_up_steps(
     main: CeremonyState,
     verdict: Verdict,
     requests: Sequence[RequestRecord],
-    cases: Sequence[CeremonyState],
+    ceremonies: Sequence[CeremonyState],
     state: LogState,
 ) -> Iterator[NextStep]:
-    for ceremony_state in cases:
+    """Yield the steps that can remain after approval: reporting, ratifying, reapproving, and witnessing."""
+    for ceremony_state in ceremonies:
         if (
             ceremony_state.is_committed
             and ceremony_state.request.action is Action.BREAK_GLASS
@@ -236,36 +254,34 @@ def _steps_after(
                 *ceremony_state.request.requesters,
                 *(decision.decision.signer for decision in ceremony_state.ceremony.decisions),
             }
-            yield NextStep(
-                who=_able(involved, state), do=PendingAction.REPORT, request=ceremony_state.request.digest
-            )
+            reporters = _people_with_usable_keys(involved, state)
+            yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony_state.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
     if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
-        askers = _able(
+        requesters = _people_with_usable_keys(
             (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
         )
-        if verdict.condition in _MENDED_BY_ASKING:
-            yield NextStep(who=askers, do=PendingAction.ASK_AGAIN)
+        if verdict.condition in _FIXED_BY_NEW_REQUEST:
+            yield NextStep(who=requesters, do=PendingAction.ASK_AGAIN)
         elif verdict.break_glass and verdict.state in (
             ReleaseState.APPROVED,
             ReleaseState.PUBLISHED,
             ReleaseState.LAPSED,
         ):
-            yield NextStep(who=askers, do=PendingAction.RATIFY)
+            yield NextStep(who=requesters, do=PendingAction.RATIFY)
     for waiting in state.cosignatures.commits:
         if waiting.request == main.request.digest and verdict.state is ReleaseState.APPROVED:
             absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
-            yield NextStep(
-                who=tuple(sorted(each.rpartition("/")[2] for each in absent)), do=PendingAction.WITNESS
-            )
+            names = sorted(witness.rpartition("/")[2] for witness in absent)
+            yield NextStep(who=tuple(names), do=PendingAction.WITNESS)
 
 
-def _steps_of_open(
-    requests: Iterable[RequestRecord], cases: Mapping[str, CeremonyState], state: LogState
+def _open_request_steps(
+    requests: Iterable[RequestRecord], ceremonies: Mapping[str, CeremonyState], state: LogState
 ) -> Iterator[NextStep]:
     for request in requests:
         if request.commits_at is not None or request.is_in_veto_window:
-            holders = who_could_veto(cases[request.digest].ceremony, state.blocked)
+            holders = who_could_veto(ceremonies[request.digest].ceremony, state.blocked)
             yield NextStep(who=holders, do=PendingAction.VETO, request=request.digest)
         elif request.awaits:
             yield NextStep(who=request.awaits, do=PendingAction.DECIDE, request=request.digest)
@@ -273,13 +289,13 @@ def _steps_of_open(
 
 def _steps_after_policy_change(
     requests: Sequence[RequestRecord],
-    cases: Sequence[CeremonyState],
+    ceremonies: Sequence[CeremonyState],
     state: LogState,
     history: LogHistory,
     at: datetime,
 ) -> Iterator[NextStep]:
-    for request, ceremony_state in zip(requests, cases, strict=True):
-        if is_resumable(ceremony_state, cases, state, at=at):
+    for request, ceremony_state in zip(requests, ceremonies, strict=True):
+        if is_resumable(ceremony_state, ceremonies, state, at=at):
             if is_from_job(ceremony_state):
                 yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
             else:
@@ -287,15 +303,15 @@ def _steps_after_policy_change(
                     who=(ceremony_state.request.signer,), do=PendingAction.RESUME, request=request.digest
                 )
         elif (
-            names := who_can_renew(ceremony_state, cases, request.awaits, state, history)
+            names := who_can_renew(ceremony_state, ceremonies, request.awaits, state, history)
             if request.awaits
             else ()
         ):
             yield NextStep(who=names, do=PendingAction.RENEW, request=request.digest)
 
 
-def _able(names: Iterable[str], state: LogState) -> tuple[str, ...]:
-    """Return the persons among them who have an agent's key that is not blocked (D1)."""
+def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:
+    """Return the named signers who are people and have an unblocked key other than a passkey (D1)."""
     wanted = set(names)
     persons = (signer for signer in state.policy.signers if signer.name in wanted and not signer.machine)
     able = (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One ceremony in a record: what was asked, who sits where, who is awaited, and what they found."""
+"""Summarizes each request in a release record: its files, approvals, pending approvers, and findings."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
@@ -21,53 +21,54 @@ from quorumseal.rules.termination import commits_at, find_end_reason, last_chanc
 
 
 class NamedDigest(Frozen):
-    """An artifact, or evidence."""
+    """The name and digest of a release artifact or an evidence file."""
 
     name: str
     digest: str
     uri: str | None = None
-    """Where an image is; its platforms have the same."""
+    """The location of a container image. All platform variants of an image share the same URI."""
 
 
 class SharedFinding(Frozen):
-    """A finding with all who signed it.  Findings add up: none cancels another."""
+    """A finding, together with everyone who signed it. One signer's findings never cancel another's."""
 
     finding: Finding
     signed_by: tuple[str, ...]
 
 
 class CountedApproval(Frozen):
-    """An approval that has a seat."""
+    """An approval that counts toward a request's quorum."""
 
     who: str
     by_passkey: bool
     at: datetime
     despite: tuple[str, ...]
-    """The codes of the warnings that were shown."""
+    """The codes of the warnings that the approver accepted."""
     wrote: str | None = None
+    """The approver's comment, which is untrusted text."""
     is_renewed: bool = False
     """Whether it repeats an approval from before a policy change, without a new review."""
 
 
 class RoleRecord(Frozen):
-    """One role of a quorum."""
+    """One role that a request requires: how many approvals the role needs, and who has signed for it."""
 
     role: str
     needs: int
     signed: tuple[CountedApproval, ...]
     awaits: tuple[str, ...]
-    """Whose turn it is; nobody whose keys are blocked."""
+    """The people who can approve for this role now. Signers whose keys are blocked are excluded."""
 
 
 class RequestRecord(Frozen):
-    """One ceremony of the release."""
+    """One request for a release, ratification, break-glass release, hold, or revocation, and its progress."""
 
     digest: str
     action: Action
     ratifies: bool
     requester: str
     by_machine: str | None
-    """The machine that asked in the requester's name."""
+    """The machine signer that made the request on behalf of the requester, if there was one."""
     reason: str | None
     files: tuple[NamedDigest, ...]
     waivers: tuple[str, ...]
@@ -76,76 +77,92 @@ class RequestRecord(Frozen):
     is_open: bool
     asked_at: datetime
     ended_at: datetime | None
-    """Once the log says that it has ended."""
+    """When the request ended, or None if the log does not record an ending yet."""
     deadline: datetime
     commits_at: datetime | None
-    """The end of its veto window, once that runs."""
+    """When the veto window ends, or None if the request is not in a veto window."""
     ending: EndReason | None
     is_interrupted: bool
-    """Whether a policy change ended it."""
+    """Whether the request was ended by a policy change."""
     ended_by: tuple[str, ...]
     seats: tuple[RoleRecord, ...]
     findings: Hidden[tuple[SharedFinding, ...]]
-    """Of all requests for the same, so that asking again washes no warning away."""
+    """The findings from all requests for the same files, so that a new request cannot erase a warning."""
 
     @property
     def kind(self) -> str:
-        """As people call it."""
+        """The request type: ``release``, ``ratification``, ``break-glass``, ``hold``, or ``revocation``."""
         if self.ratifies:
             return "ratification"
         return "revocation" if self.action is Action.REVOKE else str(self.action)
 
     @property
+    def noun(self) -> str:
+        """The type of request as a noun for use in a sentence, such as ``break-glass release``."""
+        return "break-glass release" if self.action is Action.BREAK_GLASS else self.kind
+
+    @property
     def awaits(self) -> tuple[str, ...]:
+        """The names of everyone who can approve the request now, in any role."""
         return tuple(sorted({name for role in self.seats for name in role.awaits}))
 
     @property
     def is_in_veto_window(self) -> bool:
-        """Whether only a veto can stop it. Under unreadable settings, ``commits_at`` is unknown."""
+        """Whether this is an open break-glass request that has its quorum but can still be vetoed.
+
+        This can be true while ``commits_at`` is None, if this version cannot read the policy settings.
+        """
         return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
 
     def as_found(self, shared: SharedFinding) -> SharedFinding:
-        """A phone looks into no file: it signs that it was shown what others found."""
+        """Remove the people who approved by passkey from a finding's signers, unless no one else signed it.
+
+        A phone does not inspect the files. It only signs the findings that other approvers reported.
+        """
         phones = {approval.who for role in self.seats for approval in role.signed if approval.by_passkey}
         finders = tuple(name for name in shared.signed_by if name not in phones)
         return SharedFinding(finding=shared.finding, signed_by=finders or shared.signed_by)
 
     @property
     def missing(self) -> int:
-        """How many seats are empty."""
+        """The number of required approvals that are still missing."""
         return sum(role.needs - len(role.signed) for role in self.seats)
 
 
 def record_requests(
-    cases: Sequence[CeremonyState],
-    void: Mapping[str, Set[str]],
+    ceremonies: Sequence[CeremonyState],
+    void_keys: Mapping[str, Set[str]],
     state: LogState,
     history: LogHistory,
     attached: AttachmentSet,
     *,
     at: datetime,
 ) -> Iterator[RequestRecord]:
-    """Yield the record of each case.  ``void`` has the revoked keys that do not count for a committed one."""
-    alike: dict[object, list[Decision]] = defaultdict(list)
-    for ceremony_state in cases:
-        alike[_subject_of(ceremony_state)] += (
+    """Yield a ``RequestRecord`` for each ceremony, in order.
+
+    ``void_keys`` maps the digest of an approved request to the revoked keys whose approvals no longer count.
+    """
+    decisions_by_subject: dict[object, list[Decision]] = defaultdict(list)
+    for ceremony_state in ceremonies:
+        decisions_by_subject[_subject_of(ceremony_state)] += (
             decision.decision for decision in ceremony_state.ceremony.decisions
         )
-    findings = {subject: merge_findings(each, attached) for subject, each in alike.items()}
-    broken_glass = False
-    for ceremony_state in cases:
+    findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
+    follows_break_glass = False
+    for ceremony_state in ceremonies:
         request, ceremony = ceremony_state.request, ceremony_state.ceremony
-        # A coordinator that is gone has not written the ending.  Only a commit must be written to count.
+        # If the coordinator is down, a request can have ended without a log entry that says so, and the
+        # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
         due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
         end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
         if end_reason is None:
             tally, turns = tally_of(ceremony, state.blocked), whose_turn(ceremony_state, state)
         else:
-            tally, turns = count(ceremony, ceremony.policy, void.get(request.digest, frozenset())), {}
+            tally, turns = count(ceremony, ceremony.policy, void_keys.get(request.digest, frozenset())), {}
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
-            ratifies=broken_glass and request.action is Action.RELEASE,
+            ratifies=follows_break_glass and request.action is Action.RELEASE,
             requester=request.on_behalf_of or request.signer,
             by_machine=request.on_behalf_of and request.signer,
             reason=attached.reason(request),
@@ -165,12 +182,12 @@ def record_requests(
             commits_at=None if end_reason else commits_at(ceremony_state, state),
             ending=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
-            ended_by=_find_enders(ceremony_state, tally, end_reason),
-            seats=_record_seats(ceremony_state, tally, turns, attached),
+            ended_by=_find_who_ended(ceremony_state, tally, end_reason),
+            seats=_record_roles(ceremony_state, tally, turns, attached),
             findings=findings[_subject_of(ceremony_state)],
         )
         if ceremony_state.is_committed and request.action.releases:
-            broken_glass = request.action is Action.BREAK_GLASS
+            follows_break_glass = request.action is Action.BREAK_GLASS
 
 
 def _subject_of(ceremony_state: CeremonyState) -> object:
@@ -179,34 +196,38 @@ def _subject_of(ceremony_state: CeremonyState) -> object:
 
 
 def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tuple[SharedFinding, ...]:
-    """Return each finding once, the worst first."""
+    """Merge the findings of several decisions, removing duplicates and sorting the most severe first."""
     found_by: dict[str, list[Finding]] = defaultdict(list)
     for decision in decisions:
         found_by[decision.signer] += attached.findings(decision)
     signers: dict[Finding, list[str]] = defaultdict(list)
-    arrange = cache(arrange_findings)  # most have found the same
+    arrange = cache(arrange_findings)  # Most signers report identical findings.
     for name, found in sorted(found_by.items()):
-        for finding in arrange(tuple(found)):  # bounded for each signer, however often they decide
+        # The limit on findings applies per signer, so signing many decisions does not get around it.
+        for finding in arrange(tuple(found)):
             signers[finding].append(name)
-    worst_first = sorted(signers, key=lambda finding: finding.mark.rank)
-    return tuple(SharedFinding(finding=each, signed_by=tuple(signers[each])) for each in worst_first)
+    by_severity = sorted(signers, key=lambda finding: finding.mark.rank)
+    return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
 
 
-def _find_enders(
+def _find_who_ended(
     ceremony_state: CeremonyState, tally: Tally, end_reason: EndReason | None
 ) -> tuple[str, ...]:
-    """Why a ceremony was aborted is the coordinator's word, so a name stands here only for a signature."""
+    """Return the signers who rejected or canceled a request.
+
+    The end reason is only reported by the coordinator, so a person is named only if they signed a decision.
+    """
     if end_reason is EndReason.REJECTED:
-        noes = (
+        rejections = (
             decision.decision
             for decision in ceremony_state.ceremony.decisions
             if isinstance(decision.decision, Rejection)
         )
-        return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in noes}))
+        return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in rejections}))
     return tally.cancelled_by if end_reason is EndReason.CANCELLED else ()
 
 
-def _record_seats(
+def _record_roles(
     ceremony_state: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
 ) -> tuple[RoleRecord, ...]:
     approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
@@ -214,8 +235,8 @@ def _record_seats(
         if isinstance(signed.decision, Approval):
             approvals[signed.decision.signer].append((logged.entry.at, signed))
 
-    def seated(name: str) -> CountedApproval:
-        """A second, calmer approval takes no warning back."""
+    def counted_approval(name: str) -> CountedApproval:
+        """Combine all of a signer's approvals, so that a later approval cannot retract earlier warnings."""
         decisions = [signed.decision for _, signed in approvals[name]]
         reasons = [attached.reason(decision) for decision in decisions]
         return CountedApproval(
@@ -233,7 +254,7 @@ def _record_seats(
         RoleRecord(
             role=role_tally.role,
             needs=role_tally.threshold,
-            signed=tuple(map(seated, role_tally.signers)),
+            signed=tuple(map(counted_approval, role_tally.signers)),
             awaits=turns.get(role_tally.role, ()),
         )
         for role_tally in tally.seats

@@ -1,26 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a line is worth."""
+"""Defines the severity levels of findings and of messages on screens."""
 
 from enum import StrEnum
 
 
 class Severity(StrEnum):
-    """The six marks of findings, the worst first; and one for what is still to come."""
+    """How serious or how reliable a finding or message is. Members are listed from most to least severe."""
 
     CRITICAL = "alarm"
-    """A proof failed, or something new runs by itself."""
+    """A verification failed, or the release adds code that runs automatically."""
     WARNING = "warning"
     UNKNOWN = "unknown"
-    """Not looked into."""
+    """Something was not examined."""
     PROVED = "proved"
-    """By a signature or a digest; nothing else gets it."""
+    """Verified by a signature or a digest. No weaker form of evidence gets this level."""
     CLAIM = "claim"
-    """Somebody's word."""
+    """Reported by someone else, and not verified."""
     FACT = "fact"
+    """Neutral information."""
     WAITING = "waiting"
-    """No finding has it."""
+    """Something is still pending. This level is used only for messages, never for findings."""
 
     @property
     def rank(self) -> int:
-        """Sorts the worst first."""
+        """A sort key that puts the most severe level first."""
         return list(Severity).index(self)

@@ -1,2 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Output for people: ``screen`` writes it, ``layout`` wraps it, ``foreign_text`` disarms others' text."""
+"""Formats the text that commands print in a terminal.
+
+Commands write their output through ``screen.Screen``, which uses ``layout`` to wrap lines and add color.
+Text written by someone else, such as a file name or a requester's reason, must first be escaped with
+``untrusted_text``, so that an attacker cannot use the text to imitate Quorumseal's own output.
+``formatting`` and ``times`` format counts, lists of names, sizes, and dates.
+
+The remaining modules draw complete screens. ``record_screen`` draws a release record (see
+``quorumseal.record``) with the help of ``summary_line``, ``findings_screen``, and ``timeline_screen``.
+``error_screen`` draws the error that ends a failed command.
+"""

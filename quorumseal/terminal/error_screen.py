@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a command ends without success: an exit code for scripts, a sentence and a next step for people."""
+"""Fills in error message templates, and prints the error that ends a failed command."""
 
 import sys
 from collections.abc import Iterable, Mapping
@@ -14,33 +14,43 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import as_name, shell_quote, visible
 
-_FILE_NAMES: Final = ("document", "kept", "trust", "path")
+_FACTS_WITH_FILE_NAMES: Final = ("document", "kept", "trust", "path")
 _MAX_LISTED: Final = 5
 
 
 def fill_row(rows: Iterable[tuple[str, ...]], code: str, texts: Mapping[str, str]) -> tuple[str, ...] | None:
-    """Return the words of the first row for a code whose facts are all there."""
-    for _, *words in (row for row in rows if row[0] == code):
+    """Look up an error code in a table of message templates, and fill in the templates' placeholders.
+
+    Args:
+        rows: The table. Each row contains an error code followed by templates for ``str.format``.
+        code: The error code to look up.
+        texts: The error's facts, already formatted for display.
+
+    Returns:
+        The messages from the first row for the code whose placeholders can all be filled, or None.
+    """
+    for _, *templates in (row for row in rows if row[0] == code):
         with suppress(KeyError):
-            return tuple(word.format_map(texts) for word in words)
+            return tuple(template.format_map(texts) for template in templates)
     return None
 
 
 def fact_text(name: str, fact: Fact) -> str:
+    """Format one of an error's facts for display, escaping it because an attacker may have chosen it."""
     match fact:
         case datetime():
             return time_text(fact)
         case tuple():
             listed, more = ", ".join(map(as_name, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
-            return f"{listed} and {more:,} more" if more > 0 else listed
+            return f"{listed}, and {more:,} more" if more > 0 else listed
         case str() if name == "name":
             return as_name(fact)
         case _:
-            return shell_quote(str(fact)) if name in _FILE_NAMES else visible(str(fact))
+            return shell_quote(str(fact)) if name in _FACTS_WITH_FILE_NAMES else visible(str(fact))
 
 
 def draw_error(error: UserFacingError) -> None:
-    """Write to standard error, so that no script takes it for an answer."""
+    """Print an error and its next step to standard error, so that scripts do not mistake it for a result."""
     screen = Screen(sys.stderr)
     screen.say(
         Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.CRITICAL,

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Findings, the worst first.  Only this machine's stand outside a fence, and there is no all-clear."""
+"""Draws the findings of a review, ordered from most to least severe.
+
+Findings from the local computer are printed as ordinary output. Findings that other signers reported are
+untrusted, so they are quoted behind a ``│``. No screen ever states that a release is safe.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -14,13 +18,13 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible
 
-MAX_CALM_FINDINGS: Final = 4
+MAX_INFORMATIONAL_FINDINGS: Final = 4
 MAX_FINDINGS_WITH_QUOTES: Final = 5
-"""Both of the same colleagues.  With more, one of them could push everything else off the screen."""
+"""Both limits apply per group of signers, so that one signer cannot push other output off the screen."""
 
 
 def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
-    """Draw what this machine found: all that ``write_findings`` would have its owner sign."""
+    """Draw the local computer's findings exactly as ``write_findings`` would record them for signing."""
     for finding in arrange_findings(found):
         screen.say(finding.mark, visible(finding.says), indent=GAP)
         for quote in finding.quotes:
@@ -28,22 +32,23 @@ def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
 
 
 def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: str | None) -> None:
-    """Draw what members signed, under their names."""
+    """Draw the findings that are attached to signed decisions, grouped by the people who signed them."""
     by_signers: dict[tuple[str, ...], list[Finding]] = defaultdict(list)
     for shared_finding in shared:
         by_signers[shared_finding.signed_by].append(shared_finding.finding)
     for signers, findings in by_signers.items():
         screen.line()
-        screen.line(f"Found by {names_text(signers, you=you)}")
-        calm = [finding for finding in findings if finding.is_calm]
-        shown = [finding for finding in findings if not finding.is_calm] + calm[:MAX_CALM_FINDINGS]
+        screen.line(f"Findings signed by {names_text(signers, you=you)}")
+        informational = [finding for finding in findings if finding.is_calm][:MAX_INFORMATIONAL_FINDINGS]
+        shown = [finding for finding in findings if not finding.is_calm] + informational
         for number, finding in enumerate(shown):
-            _draw_foreign(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
-        if folded := len(findings) - len(shown):
-            screen.say(Severity.FACT, f"{count_text(folded, 'more fact')}: --json has all", indent=GAP)
+            _draw_untrusted_finding(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
+        if hidden := len(findings) - len(shown):
+            more = count_text(hidden, "more informational finding")
+            screen.say(Severity.FACT, f"{more} (use --json to see all findings)", indent=GAP)
 
 
-def _draw_foreign(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:
+def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:
     if finding == MISSING_FINDINGS:
         screen.say(finding.mark, finding.says, indent=GAP)
         return

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts and lists as people say them."""
+"""Formats counts, lists of names, and file sizes for display."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -8,23 +8,31 @@ MAX_LISTED_NAMES: Final = 8
 
 
 def count_text(count: int, singular: str, plural: str = "") -> str:
-    """Return ``1 warning`` or ``1,200 warnings``."""
+    """Format a count with the singular or plural of a noun, such as ``1 warning`` or ``1,200 warnings``."""
     return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
 def names_text(
     names: Iterable[str], joint: str = "and", *, you: str | None = None, limit: int = MAX_LISTED_NAMES
 ) -> str:
-    """Return ``you, alice and bob``, or ``nobody``.  Beyond the limit it only counts."""
+    """Format names as an English list, such as ``you, alice, and bob``. An empty list is ``nobody``.
+
+    Args:
+        names: The names to list.
+        joint: The conjunction before the last name.
+        you: The reader's own name, which is listed first and replaced with "you".
+        limit: The maximum number of items. A longer list ends with a count, such as ``and 3 more``.
+    """
     listed = sorted(names, key=lambda name: name != you)
-    words = ["you" if name == you else name for name in listed]
-    if len(words) > limit:
-        words[limit - 1 :] = [f"{len(words) - limit + 1:,} more"]
-    *most, last = words or ["nobody"]
-    return f"{', '.join(most)} {joint} {last}" if most else last
+    items = ["you" if name == you else name for name in listed]
+    if len(items) > limit:
+        items[limit - 1 :] = [f"{len(items) - limit + 1:,} more"]
+    *leading, last = items or ["nobody"]
+    return f"{', '.join(leading)}{',' if len(leading) > 1 else ''} {joint} {last}" if leading else last
 
 
 def size_text(count: int) -> str:
+    """Format a number of bytes in decimal units, such as ``6 bytes``, ``196 kB``, or ``1.5 MB``."""
     if count >= 1e6:
         return f"{count / 1e6:.1f} MB"
     return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The width and colors of an output; wrapped lines and aligned lists."""
+"""Detects a terminal's width and color support, wraps text, and aligns two-column tables."""
 
 import os
 import re
@@ -14,7 +14,7 @@ PLAIN_WIDTH: Final = 100
 _MIN_WIDTH: Final = 20
 
 
-_SIGNS: Final = {
+_SYMBOLS: Final = {
     Severity.CRITICAL: ("✗", "31"),
     Severity.WARNING: ("!", "33"),
     Severity.UNKNOWN: ("?", "36"),
@@ -23,24 +23,26 @@ _SIGNS: Final = {
     Severity.FACT: ("·", "2"),
     Severity.WAITING: ("○", "34"),
 }
-"""Each with its color."""
+"""The symbol and the ANSI color code for each severity."""
 
 
 class OutputStyle(Frozen):
-    """The width and colors of one output."""
+    """The line width of an output stream, and whether output to the stream uses color."""
 
     width: int = PLAIN_WIDTH
     color: bool = False
 
     def mark(self, severity: Severity) -> str:
-        return self.tint(*_SIGNS[severity])
+        """Return the symbol for a severity, in color if color is enabled."""
+        return self.tint(*_SYMBOLS[severity])
 
     def tint(self, text: str, color: str | None) -> str:
+        """Apply an ANSI color code, such as ``"31"`` for red, to the text if color is enabled."""
         return f"\x1b[{color}m{text}\x1b[0m" if self.color and color else text
 
 
 def look_of(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
-    """Return the look for a stream; no colors without a terminal or with ``NO_COLOR`` (no-color.org)."""
+    """Detect a stream's output style. Color is used only on a terminal, and only if ``NO_COLOR`` is unset."""
     on_terminal = stream.isatty()
     dumb = environment.get("TERM", "") == "dumb"
     return OutputStyle(
@@ -58,30 +60,33 @@ def _width(stream: TextIO, environment: Mapping[str, str]) -> int:
             width = os.get_terminal_size(stream.fileno()).columns
         except OSError:
             width = 0
-    # the last column stays free: terminals differ in what they do once it is filled
+    # Leave the last column empty, because terminals differ in how they wrap after a completely full line.
     return max(width - 1, _MIN_WIDTH) if width else PLAIN_WIDTH
 
 
 GAP: Final = "  "
 _QUOTED: Final = re.compile(r"(?<!\w)'[^']+'")
-"""Foreign text in quotes.  Wrapped, a part of it could look like a line of ours."""
-_TIE: Final = "\0"
+"""Matches quoted untrusted text. If it were wrapped, part of it could look like Quorumseal's own output."""
+_PROTECTED_SPACE: Final = "\0"
 _MIN_VALUE_WIDTH: Final = 8
 
 
 def columns(text: str) -> int:
-    """Count the columns of a printable text; a vowel sign that some terminals join counts as one."""
+    """Return the width of printable text in terminal columns.
+
+    A spacing vowel sign counts as one column, although some terminals merge it with the preceding letter.
+    """
     return len(text) if text.isascii() else sum(map(_columns_of, text))
 
 
 def wrap(text: str, width: int) -> list[str]:
-    """Break a text into lines of at most ``width`` columns, between words if possible."""
+    """Wrap text into lines of at most ``width`` columns, breaking between words where possible."""
     if columns(text) <= width:
         return [text]
     lines: list[str] = []
     line = ""
-    for word in _QUOTED.sub(_tie_quotation, text).split(" "):
-        word = word.replace(_TIE, " ")
+    for word in _QUOTED.sub(_protect_spaces, text).split(" "):
+        word = word.replace(_PROTECTED_SPACE, " ")
         longer = f"{line} {word}" if line else word
         if columns(longer) <= width:
             line = longer
@@ -93,14 +98,15 @@ def wrap(text: str, width: int) -> list[str]:
     return [*lines, line] if line or not lines else lines
 
 
-def _tie_quotation(quotation: re.Match[str]) -> str:
-    return quotation[0].replace(" ", _TIE)
+def _protect_spaces(quotation: re.Match[str]) -> str:
+    return quotation[0].replace(" ", _PROTECTED_SPACE)
 
 
 def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
-    """Return lines with the labels in one column and the values beside it.
+    """Format pairs of labels and values as the lines of a two-column table.
 
-    A value goes below its label if that keeps a long word, such as a digest, in one piece.
+    If a value contains a word that is too long for the second column, such as a digest, the value is placed
+    on the line below its label.
     """
     indent = max((columns(label) for label, _ in pairs), default=0) + len(GAP)
     lines: list[str] = []
@@ -117,7 +123,7 @@ def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
 
 
 def break_word(word: str, width: int) -> list[str]:
-    """Break a text wherever a line is full."""
+    """Split text into pieces of at most ``width`` columns, without regard to word boundaries."""
     if word.isascii():
         return [word[start : start + width] for start in range(0, len(word) or 1, width)]
     parts, taken = [""], 0
@@ -131,13 +137,13 @@ def break_word(word: str, width: int) -> list[str]:
 
 
 def _clusters(text: str) -> Iterator[str]:
-    """Yield each character with the combining marks that belong to it."""
+    """Yield each character of the text together with the combining marks that follow it."""
     cluster = ""
-    for each in text:
-        if cluster and category(each)[0] != "M":
+    for character in text:
+        if cluster and category(character)[0] != "M":
             yield cluster
             cluster = ""
-        cluster += each
+        cluster += character
     yield cluster
 
 

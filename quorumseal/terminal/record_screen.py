@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A record on a terminal: verdict, findings, approvals, the requester's words, and what to do."""
+"""Draws release records for the ``show``, ``review``, ``approve``, and ``list`` commands.
 
+A screen starts with the release's status, continues with details such as findings and approvals, and ends
+with the commands that the viewer can run next.
+"""
+
+import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachments import NOT_FOUND_BY_ALL
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_others_read_it
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
 from quorumseal.record.record import ReleaseRecord, ReleaseState
 from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord
 from quorumseal.record.severity import Severity
@@ -29,7 +34,7 @@ _MAX_NAME_COLUMNS: Final = 28
 
 
 def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False) -> None:
-    """Draw all about a release."""
+    """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests."""
     draw_verdict(screen, record, viewer)
     main = record.request(record.main)
     shown = [request for request in record.requests if request.is_open or request is main]
@@ -39,7 +44,7 @@ def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explai
     screen.line()
     draw_timeline(screen, record.timeline, whole=explain)
     for request in shown:
-        draw_seats(screen, request, viewer)
+        draw_approvals(screen, request, viewer)
     if explain:
         _draw_digests(screen, record)
     draw_next(screen, record, viewer)
@@ -48,35 +53,43 @@ def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explai
 def draw_review(
     screen: Screen, record: ReleaseRecord, viewer: Viewer, request: str, found: Sequence[Finding]
 ) -> None:
-    """Draw what somebody is asked to decide on, with what their own machine found."""
-    asked, own = record.request(request), arrange_findings(found)
-    screen.say(*request_line(record, asked, viewer))
+    """Draw the screen that an approver reads before approving or rejecting a request.
+
+    Args:
+        screen: The screen to draw on.
+        record: The record of the release that the request belongs to.
+        viewer: The approver.
+        request: The digest of the request under review.
+        found: The findings from the approver's own computer.
+    """
+    reviewed, own = record.request(request), arrange_findings(found)
+    screen.say(*request_line(record, reviewed, viewer))
     if request != record.main or record.verdict.state is not ReleaseState.WAITING:
         screen.say(*verdict_line(record, viewer))
-    seen = set(map(as_others_read_it, own))
-    theirs = [shared for shared in asked.findings if shared.finding not in seen]
-    firsthand = (finding for finding in own if finding.code != COLLEAGUE_WARNED or not theirs)
-    _draw_concern(screen, [*firsthand, *(shared.finding for shared in theirs)], asked)
-    _draw_exceptions(screen, asked)
-    _draw_asked(screen, asked)
-    if asked.ratifies:
+    seen = set(map(as_unverified_claim, own))
+    from_others = [shared for shared in reviewed.findings if shared.finding not in seen]
+    firsthand = (finding for finding in own if finding.code != COLLEAGUE_WARNED or not from_others)
+    _draw_warning_count(screen, [*firsthand, *(shared.finding for shared in from_others)], reviewed)
+    _draw_exceptions(screen, reviewed)
+    _draw_request_contents(screen, reviewed)
+    if reviewed.ratifies:
         _draw_reports(screen, record)
-    # What others wrote comes first, so that no flood of it hides what this machine knows.
-    draw_shared_findings(screen, map(asked.as_found, theirs), viewer.name)
+    # Other signers' findings come first, so that they cannot push the local findings off the screen.
+    draw_shared_findings(screen, map(reviewed.as_found, from_others), viewer.name)
     if own:
         screen.line()
-        screen.line("Found on this machine")
+        screen.line("Findings on this computer")
         draw_findings(screen, own)
-        _draw_disagreements(screen, asked, own, viewer)
-    draw_seats(screen, asked, viewer, with_reasons=True)
-    if asked.reason is not None:
+        _draw_unreported_warnings(screen, reviewed, own, viewer)
+    draw_approvals(screen, reviewed, viewer, with_reasons=True)
+    if reviewed.reason is not None:
         screen.line()
-        screen.line(f"{asked.by_machine or asked.requester} writes")
-        screen.quote(asked.reason)
+        screen.line(f"Reason given by {reviewed.by_machine or reviewed.requester}")
+        screen.quote(reviewed.reason)
 
 
 def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
-    """Draw how a release stands, and each other request about it that is open."""
+    """Draw a release's status, followed by the status of any other open requests for that release."""
     screen.say(*verdict_line(record, viewer))
     _draw_other_requests(screen, record, viewer)
 
@@ -90,6 +103,7 @@ def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, 
 
 
 def draw_next(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
+    """Draw the commands that the viewer can run next, if there are any."""
     if commands := next_commands(record, viewer):
         screen.line()
     for label, command in commands:
@@ -97,40 +111,42 @@ def draw_next(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
 
 
 def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) -> None:
-    """Draw a row for each release, and one more for each other request that is open."""
+    """Draw one row for each release, followed by a row for each of its other open requests."""
     names = [f"{record.product}@{record.version}" for record in records]
     width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
     for name, record in zip(names, records, strict=True):
-        severity, words = verdict_words(record, viewer)
-        concerns = record.verdict.alarms + record.verdict.warnings
-        if concerns and severity is Severity.WAITING:
-            words += f"; {count_text(concerns, 'warning')}"
-        screen.item(name.ljust(width), words, mark=severity, indent="")
+        severity, predicate = verdict_words(record, viewer)
+        status = re.sub(r"\b(is|was) ", "", predicate, count=1)  # A table cell is a fragment without a verb.
+        warnings = record.verdict.alarms + record.verdict.warnings
+        if warnings and severity is Severity.WAITING:
+            status += f"; {count_text(warnings, 'warning')}"
+        screen.item(name.ljust(width), status, mark=severity, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
 
 
-def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False) -> None:
+def draw_approvals(
+    screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False
+) -> None:
+    """Draw a row for each role that a request requires, showing who has approved and who still can."""
     if not request.seats:
         return
     needed = sum(role.needs for role in request.seats)
-    kind = request.kind
+    subject = "" if request.kind == "release" else f" for the {request.noun}"
     screen.line()
-    screen.line(
-        f"Approvals{'' if kind == 'release' else f' of the {kind}'}, {needed - request.missing} of {needed}"
-    )
+    screen.line(f"Approvals{subject} ({needed - request.missing} of {needed})")
     width = max(len(role.role) for role in request.seats)
-    # What is committed had its quorum, so only a revoked key leaves one of its seats empty.
-    empty = "the key that approved it is revoked" if request.ending is EndReason.COMMITTED else "nobody"
+    # A committed request once had its quorum, so an approval can be missing only if its key was revoked.
+    empty = "the approver's key was revoked" if request.ending is EndReason.COMMITTED else "no approvals"
     for role in request.seats:
-        words = "; ".join(_seat_words(role, viewer)) or empty
-        screen.item(role.role.ljust(width), words, mark=_seat_mark(role, request))
+        status = "; ".join(_role_status(role, viewer)) or empty
+        screen.item(role.role.ljust(width), status, mark=_role_severity(role, request))
         for approval in role.signed if with_reasons else ():
             if approval.wrote is not None:
-                screen.add(f"{approval.who} writes", indent=GAP)
+                screen.add(f"Comment from {approval.who}", indent=GAP)
                 screen.quote(approval.wrote, indent=GAP * 2, max_lines=3)
 
 
-def _seat_mark(role: RoleRecord, request: RequestRecord) -> Severity:
+def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
     if any(approval.despite for approval in role.signed):
         return Severity.WARNING
     if len(role.signed) == role.needs:
@@ -138,94 +154,102 @@ def _seat_mark(role: RoleRecord, request: RequestRecord) -> Severity:
     return Severity.WAITING if request.is_open else Severity.FACT
 
 
-def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
-    def person(approval: CountedApproval) -> str:
+def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
+    def approver(approval: CountedApproval) -> str:
         name = "you" if approval.who == viewer.name else approval.who
         if approval.is_renewed:
             return f"{name} (renewed)"
         return f"{name} (by passkey)" if approval.by_passkey else name
 
-    if calm := [person(counted_approval) for counted_approval in role.signed if not counted_approval.despite]:
-        yield ", ".join(calm)
-    for each in role.signed:
-        if each.despite:
-            yield f"{person(each)}, despite {count_text(len(each.despite), 'warning')}"
+    if without_warnings := [approver(approval) for approval in role.signed if not approval.despite]:
+        yield ", ".join(without_warnings)
+    for approval in role.signed:
+        if approval.despite:
+            yield f"{approver(approval)} (accepted {count_text(len(approval.despite), 'warning')})"
     missing = role.needs - len(role.signed)
     if missing and role.awaits:
-        yield awaited_text(role.awaits, missing, viewer)
+        yield f"waiting {awaited_text(role.awaits, missing, viewer)}"
     elif missing and role.signed:
-        yield f"{missing} missing"
+        yield f"{count_text(missing, 'approval')} missing"
 
 
-def _draw_concern(screen: Screen, findings: Sequence[Finding], asked: RequestRecord) -> None:
+def _draw_warning_count(screen: Screen, findings: Sequence[Finding], request: RequestRecord) -> None:
     if warnings := [finding.mark for finding in findings if finding.is_warning]:
         severity = Severity.CRITICAL if Severity.CRITICAL in warnings else Severity.WARNING
-        screen.say(severity, f"{count_text(len(warnings), 'warning')}. Ask before you approve.")
-    elif asked.action.releases:
-        screen.say(Severity.UNKNOWN, "No program judged what the code does.")
+        advice = f"Discuss {'it' if len(warnings) == 1 else 'them'} with the requester before you approve."
+        screen.say(severity, f"This request has {count_text(len(warnings), 'warning')}. {advice}")
+    elif request.action.releases:
+        screen.say(Severity.UNKNOWN, "Quorumseal does not assess whether the code is safe.")
 
 
 def exceptions_of(request: RequestRecord) -> Iterator[str]:
+    """Yield one sentence if the request waives checks, and one if it lifts holds or revocations."""
     if request.waivers:
         waived = names_text(request.waivers, limit=len(request.waivers))
-        yield f"The {request.kind} waives these checks: {waived}"
+        yield f"The {request.noun} waives these checks: {waived}."
     if request.lifts:
         lifted = count_text(len(request.lifts), "hold or revocation", "holds or revocations")
-        yield f"The {request.kind} lifts {lifted}: what was stopped counts again"
+        yield f"The {request.noun} lifts {lifted}, so the affected version or files can be used again."
 
 
 def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
-    for says in exceptions_of(request):
-        screen.say(Severity.WARNING, says)
+    for exception in exceptions_of(request):
+        screen.say(Severity.WARNING, exception)
     if request.action is Action.BREAK_GLASS and request.is_open and request.lasts:
+        duration = duration_text(request.lasts)
         screen.say(
-            Severity.WARNING,
-            f"It needs fewer people than a release, and counts for {duration_text(request.lasts)}",
+            Severity.WARNING, f"A break-glass release bypasses the regular rule, and is valid for {duration}."
         )
 
 
-def _draw_asked(screen: Screen, request: RequestRecord) -> None:
-    who = (
-        request.requester
-        if request.by_machine is None
-        else f"{request.by_machine}, in {request.requester}'s name,"
+def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
+    """Draw who made the request, what they requested, and which images and files it covers."""
+    who = request.requester
+    if request.by_machine is not None:
+        who = f"{request.by_machine}, on behalf of {request.requester},"
+    what = "the permanent revocation of" if request.action is Action.REVOKE else "a hold on"
+    duration = (
+        f" for {duration_text(request.lasts)}" if request.action is Action.HOLD and request.lasts else ""
     )
-    what = {Action.REVOKE: "revoke it for good", Action.HOLD: "hold it"}.get(request.action, "release")
-    if request.action is Action.HOLD and request.lasts:
-        what += f" for {duration_text(request.lasts)}"
     images = [*dict.fromkeys(digest.uri.removeprefix("oci://") for digest in request.files if digest.uri)]
     names = [digest.name for digest in request.files if not digest.uri]
-    counts = (count_text(len(each), kind) for each, kind in ((images, "image"), (names, "file")) if each)
+    counts = (count_text(len(group), kind) for group, kind in ((images, "image"), (names, "file")) if group)
     files, names = " and ".join(counts), [*images, *names]
-    if not request.action.releases:
-        files = f"and to stop its {files} in any other version, too" if request.files else ""
     screen.line()
-    screen.line(f"{who} asks to {what} {files}".rstrip())
+    if request.action.releases:
+        screen.line(f"{who} requested a release of {files}")
+    else:
+        scope = f", which also applies to its {files} in any other version" if request.files else ""
+        screen.line(f"{who} requested {what} this release{duration}{scope}")
     for name in names[:MAX_SHOWN_FILES]:
         screen.quote(name, max_lines=4 if name in images else 2)
     if len(names) > MAX_SHOWN_FILES:
-        screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more: --json lists all")
+        screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more (use --json to see the full list)")
 
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
-    """Whoever ratifies reads what happened: the newest report of each who wrote one."""
+    """Draw each author's latest incident report, for the people who ratify a break-glass release."""
     reports = {event.who: event.wrote for event in record.timeline if event.what == REPORTED and event.wrote}
-    for who, wrote in reports.items():
+    for author, report in reports.items():
         screen.line()
-        screen.line(f"{who} {REPORTED}")
-        screen.quote(wrote)
+        screen.line(f"Incident report from {author}")
+        screen.quote(report)
 
 
-def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
-    """Somebody who signs empty findings hides nothing: the next machine finds it, and says so."""
-    warned = {finding.code for finding in own if finding.is_warning} - NOT_FOUND_BY_ALL
-    approvals = (approval for role in asked.seats for approval in role.signed if approval.who != viewer.name)
-    if blind := [approval.who for approval in approvals if not warned <= set(approval.despite)]:
-        screen.say(
-            Severity.WARNING,
-            f"{names_text(blind)} approved without some of these warnings. Ask why.",
-            indent=GAP,
-        )
+def _draw_unreported_warnings(
+    screen: Screen, request: RequestRecord, own: Sequence[Finding], viewer: Viewer
+) -> None:
+    """Name the earlier approvers whose signed findings omit a warning that the local review found.
+
+    This prevents a malicious approver from hiding a warning by signing an empty list of findings.
+    """
+    codes = {finding.code for finding in own if finding.is_warning} - NOT_FOUND_BY_ALL
+    approvals = (
+        approval for role in request.seats for approval in role.signed if approval.who != viewer.name
+    )
+    if names := [approval.who for approval in approvals if not codes <= set(approval.despite)]:
+        message = f"{names_text(names)} did not report some of these warnings when approving."
+        screen.say(Severity.WARNING, f"{message} Ask them which files they compared.", indent=GAP)
 
 
 def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
@@ -235,6 +259,6 @@ def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
         [
             *((as_name(digest.name), digest.digest) for digest in (*record.files, *record.evidence)),
             *((f"{request.kind} by {request.requester}", request.digest) for request in record.requests),
-            ("witnessed by", names_text(record.witnesses)),
+            ("Witnessed by", names_text(record.witnesses)),
         ]
     )

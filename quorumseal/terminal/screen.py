@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write a command's output: the answer first, the next step last.
+"""Writes a command's output as wrapped text or as JSON, and shows progress meters.
 
-Callers pass other people's text through ``foreign_text``.  Should one forget, no control character gets out.
+By convention, a screen starts with the result and ends with the next command to run.
+
+Callers must escape untrusted text with the ``untrusted_text`` module. In case a caller forgets, ``Screen``
+also escapes control characters itself, which prevents terminal escape sequence injection.
 """
 
 import json
@@ -16,61 +19,69 @@ from quorumseal.terminal.layout import GAP, OutputStyle, align, columns, look_of
 from quorumseal.terminal.untrusted_text import visible
 
 Progress: TypeAlias = Callable[[int, int], None]
-"""Gets how much is done, and how much there is."""
+"""A progress callback, which receives the amount of work that is done and the total amount."""
 
 MAX_QUOTED_LINES: Final = 12
-_FENCE: Final = "│ "
-_SECONDS_BETWEEN_DRAWINGS: Final = 0.2
+_QUOTE_BAR: Final = "│ "
+_SECONDS_BETWEEN_REDRAWS: Final = 0.2
 
 
 class Screen:
-    """Lines for one stream, wrapped to its width."""
+    """Writes lines of text to one output stream, wrapped to the stream's width."""
 
     def __init__(self, stream: TextIO, style: OutputStyle | None = None) -> None:
-        self._stream, self._look = stream, style or look_of(stream, os.environ)
-        self._width = self._look.width - len(GAP)
+        self._stream, self._style = stream, style or look_of(stream, os.environ)
+        self._width = self._style.width - len(GAP)
 
     def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
+        """Write a message that starts with the symbol for its severity, such as ``✓`` or ``!``."""
         first, *rest = wrap(_printable(text), self._width - len(indent))
-        self._write([f"{indent}{self._look.mark(severity)} {first}", *(indent + GAP + line for line in rest)])
+        self._write(
+            [f"{indent}{self._style.mark(severity)} {first}", *(indent + GAP + line for line in rest)]
+        )
 
     def add(self, text: str, *, indent: str = "") -> None:
-        """Write under the words of the line above."""
+        """Write a follow-up line, indented to align with the text of the preceding message."""
         self._write(indent + GAP + line for line in wrap(_printable(text), self._width - len(indent)))
 
     def line(self, text: str = "") -> None:
-        """Write a heading, or an empty line."""
-        self._write(wrap(_printable(text), self._look.width))
+        """Write an unindented line such as a heading, or an empty line if there is no text."""
+        self._write(wrap(_printable(text), self._style.width))
 
     def item(self, label: str, text: str, *, mark: Severity | None = None, indent: str = GAP) -> None:
-        """Write a line of a table whose labels the caller has padded."""
-        lead = indent if mark is None else f"{indent}{self._look.mark(mark)} "
+        """Write one row of a two-column table. The caller pads all labels to the same width."""
+        lead = indent if mark is None else f"{indent}{self._style.mark(mark)} "
         taken = len(indent) + (0 if mark is None else len(GAP)) + columns(label) + len(GAP)
-        first, *rest = wrap(_printable(text), max(self._look.width - taken, self._width // 3))
+        first, *rest = wrap(_printable(text), max(self._style.width - taken, self._width // 3))
         self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
 
     def quote(
         self, text: str, *, indent: str = GAP, mark: Severity | None = None, max_lines: int = MAX_QUOTED_LINES
     ) -> None:
-        """Write somebody else's text.  Each line has a fence, which the text itself cannot contain."""
+        """Write untrusted text with a ``│`` at the start of each line, truncated after ``max_lines`` lines.
+
+        Any ``│`` in the text itself is escaped. Readers can therefore always tell quoted text from
+        Quorumseal's own output.
+        """
         lead = indent if mark is None else indent + GAP
-        width = max(self._look.width - len(lead) - len(_FENCE), self._width // 3)
+        width = max(self._style.width - len(lead) - len(_QUOTE_BAR), self._width // 3)
         paragraphs = text[: max_lines * width].strip("\n").split("\n")
         lines = [
             line for paragraph in paragraphs for line in wrap(visible(paragraph, limit=len(paragraph)), width)
         ]
         if len(lines) > max_lines or len(text) > max_lines * width:
             lines[max_lines:] = ["⟨… more⟩"]
-        first = indent if mark is None else f"{indent}{self._look.mark(mark)} "
-        self._write((lead if number else first) + _FENCE + line for number, line in enumerate(lines))
+        first = indent if mark is None else f"{indent}{self._style.mark(mark)} "
+        self._write((lead if number else first) + _QUOTE_BAR + line for number, line in enumerate(lines))
 
     def command(self, label: str, command: str) -> None:
-        """Write what to type next.  It is never wrapped, so that it can be pasted."""
+        """Write a label and a command to run next. The command is not wrapped, so it can be pasted."""
         label, command = _printable(label), _printable(command)
-        fits = not label or columns(label + GAP + command) <= self._look.width
-        self._write([label + GAP + command] if fits else [*wrap(label, self._look.width), GAP + command])
+        fits = not label or columns(label + GAP + command) <= self._style.width
+        self._write([label + GAP + command] if fits else [*wrap(label, self._style.width), GAP + command])
 
     def facts(self, pairs: Iterable[tuple[str, str]]) -> None:
+        """Write pairs of labels and values as an indented two-column table."""
         printable = [(_printable(label), _printable(text)) for label, text in pairs]
         self._write(GAP + line for line in align(printable, self._width))
 
@@ -80,37 +91,37 @@ class Screen:
 
 
 def print_json(answer: Mapping[str, object]) -> None:
-    """Write to standard output in ASCII, which is safe on a terminal."""
+    """Write JSON to standard output. Non-ASCII characters are escaped, so they cannot affect a terminal."""
     sys.stdout.write(json.dumps(answer, indent=2) + "\n")
     sys.stdout.flush()
 
 
 def no_progress(_done: int, _total: int) -> None:
-    """Show nothing."""
+    """Ignore a progress update. This is the progress callback to use when no meter should be shown."""
 
 
-def progress_meter(doing: str) -> Progress:
-    """Return a function that shows bytes at the terminal, and wipes them away when all is done."""
-    return _meter(lambda done, total: f"{doing}: {done / 1e9:.1f} of {total / 1e9:.1f} GB")
+def progress_meter(label: str) -> Progress:
+    """Return a callback that shows progress in gigabytes on a terminal, and erases the line at the end."""
+    return _meter(lambda done, total: f"{label}: {done / 1e9:.1f} of {total / 1e9:.1f} GB")
 
 
-def count_meter(doing: str) -> Progress:
-    """Return the same for things that are counted, such as entries."""
-    return _meter(lambda done, total: f"{doing}: {done:,} of {total:,}")
+def count_meter(label: str) -> Progress:
+    """Return a callback that shows progress as a number of items, such as log entries."""
+    return _meter(lambda done, total: f"{label}: {done:,} of {total:,}")
 
 
-def megabyte_meter(doing: str) -> Progress:
-    """Return the same for bytes whose total is only a limit."""
-    return _meter(lambda done, _limit: f"{doing}: {done / 1e6:,.0f} MB")
+def megabyte_meter(label: str) -> Progress:
+    """Return a callback that shows progress in megabytes, for when only an upper size limit is known."""
+    return _meter(lambda done, _limit: f"{label}: {done / 1e6:,.0f} MB")
 
 
-def endless_meter(doing: str) -> Callable[[int | None], None]:
-    """Return the same where nobody knows how many there are; None ends it."""
-    show = _meter(lambda done, _: f"{doing}: {done:,}")
+def endless_meter(label: str) -> Callable[[int | None], None]:
+    """Return a callback that shows a running count without a total. Pass it None to erase the line."""
+    show = _meter(lambda done, _: f"{label}: {done:,}")
     return lambda done: show(0, 0) if done is None else show(done, done + 1)
 
 
-def _meter(word: Callable[[int, int], str]) -> Progress:
+def _meter(format_progress: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress
     last, is_drawn = time.monotonic(), False
@@ -118,11 +129,12 @@ def _meter(word: Callable[[int, int], str]) -> Progress:
     def show(done: int, total: int) -> None:
         nonlocal last, is_drawn
         now = time.monotonic()
-        if done < total and now - last < _SECONDS_BETWEEN_DRAWINGS:
+        if done < total and now - last < _SECONDS_BETWEEN_REDRAWS:
             return
-        text = word(done, total) if done < total else ""
+        text = format_progress(done, total) if done < total else ""
         if text or is_drawn:
-            last, is_drawn = now, bool(text)  # first, or an interrupt could leave the text standing
+            # Update the state before writing. Otherwise, Ctrl+C could leave a meter that is never erased.
+            last, is_drawn = now, bool(text)
             sys.stderr.write(f"\r\x1b[K{text}")
             sys.stderr.flush()
 

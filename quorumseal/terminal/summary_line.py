@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The first line about a release, and the last: how it stands, and what this viewer can do."""
+"""Builds the first and last lines of a release's screen: its status, and the commands to run next.
+
+The dashboard, notifications, and the audit also use this module, so that all of them describe a release in
+the same words.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
@@ -17,129 +21,146 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 
 class Viewer(Frozen):
-    """Who reads a screen."""
+    """The person who reads a screen, and the context that suggested commands need."""
 
     name: str | None = None
-    """An auditor has none that signs."""
+    """The viewer's signer name, or None for a viewer who cannot sign, such as an auditor."""
     options: str = ""
-    """Ends every command, so that it works where it is pasted: `` --home X``."""
+    """Options such as `` --home X`` that are appended to suggested commands, so they work when pasted."""
     status_file: str | None = None
-    """One that this command has brought."""
+    """The path of the status file, if the current command has downloaded one."""
 
 
-_ENDED: Final = {
+_END_REASON_TEXTS: Final = {
     EndReason.COMMITTED: "was approved",
     EndReason.REJECTED: "was rejected",
-    EndReason.CANCELLED: "was cancelled",
+    EndReason.CANCELLED: "was canceled",
     EndReason.EXPIRED: "expired",
-    EndReason.SUPERSEDED: "was replaced by another request",
-    EndReason.VOID: "is void: a key was blocked, or a quota was used up",
+    EndReason.SUPERSEDED: "was superseded by another request",
+    EndReason.VOID: "was invalidated because a key was blocked or a quota was used up",
 }
-_VOID: Final[Mapping[Validity | None, str]] = {
-    Validity.REVOKED_KEY: "counts no more: it needs a key that was revoked",
-    Validity.UNLISTED: "counts no more: the new log did not take it over",
-    Validity.UNWITNESSED: "is approved, but the log shows no witness in time",
+_INVALID_TEXTS: Final[Mapping[Validity | None, str]] = {
+    Validity.REVOKED_KEY: "is no longer valid because its approval depends on a revoked key",
+    Validity.UNLISTED: "is no longer valid because it was not carried over to the new log",
+    Validity.UNWITNESSED: "was approved, but is not valid because the log was not witnessed in time",
 }
+_ONCE_WITNESSED: Final = "as soon as a witness cosigns the log"
 
 
 def verdict_line(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
-    severity, predicate = verdict_words(record, viewer)
-    return severity, f"{record.product} {record.version} {predicate}"
+    """Return the severity of a release's status, and a description of the status in complete sentences."""
+    severity, predicate = verdict_words(record, viewer, brief=False)
+    return severity, f"{record.product} {record.version} {predicate}."
 
 
-def verdict_words(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
-    """Return how a release stands, without its name.  Only what nobody warned of gets a tick."""
+def verdict_words(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True) -> tuple[Severity, str]:
+    """Return the severity of a release's status, and a phrase such as ``is revoked`` to follow its name.
+
+    A release gets a check mark only if it has no warnings and no exceptions. If ``brief`` is true, the
+    phrase is shortened for use in a list.
+    """
     verdict, main = record.verdict, record.request(record.main)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
-    concerns = verdict.alarms + verdict.warnings
+    warnings = verdict.alarms + verdict.warnings
+    published = "; bundle published" if brief else ", and its bundle is published"
     match verdict.state:
         case ReleaseState.WAITING:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
-            return Severity.WAITING, kind + _waiting_words(record, main, viewer)
+            return Severity.WAITING, kind + _waiting_text(record, main, viewer, brief=brief)
+        case ReleaseState.APPROVED if brief:
+            return Severity.WAITING, "is approved; waiting for a witness to cosign the log"
         case ReleaseState.APPROVED:
-            return Severity.WAITING, "is approved, and waits for a witness to be published"
+            return Severity.WAITING, f"is approved. Its bundle will be published {_ONCE_WITNESSED}"
         case ReleaseState.PUBLISHED if verdict.break_glass:
-            return Severity.WARNING, f"is published by break-glass, and counts only{until}"
-        case ReleaseState.PUBLISHED if concerns:
-            return Severity.WARNING, f"is published, despite {count_text(concerns, 'warning')}"
+            return Severity.WARNING, f"is valid only{until} as a break-glass release{published}"
+        case ReleaseState.PUBLISHED if warnings:
+            return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{published}"
         case ReleaseState.PUBLISHED if main.waivers or main.lifts:
-            return Severity.WARNING, "is published, with an exception"
+            return Severity.WARNING, f"is approved with an exception{published}"
         case ReleaseState.PUBLISHED if any(
             request.is_open and not request.action.releases for request in record.requests
         ):
-            return Severity.WARNING, "is still published"
+            return Severity.WARNING, f"is still valid{published}"
         case ReleaseState.PUBLISHED:
-            return Severity.PROVED, "is published"
+            return Severity.PROVED, ("is approved" if brief else "has all required approvals") + published
         case _:
-            return _stopped_words(record, main, until)
+            return _stopped_text(record, main, until)
 
 
-def _stopped_words(record: ReleaseRecord, main: RequestRecord, until: str) -> tuple[Severity, str]:
+def _stopped_text(record: ReleaseRecord, main: RequestRecord, until: str) -> tuple[Severity, str]:
     match record.verdict.state:
         case ReleaseState.HELD:
-            return Severity.CRITICAL, f"is held{until}"
-        case _ if record.verdict.condition in _VOID:
-            return Severity.CRITICAL, _VOID[record.verdict.condition]
+            return Severity.CRITICAL, f"is on hold{until}"
+        case _ if record.verdict.condition in _INVALID_TEXTS:
+            return Severity.CRITICAL, _INVALID_TEXTS[record.verdict.condition]
         case ReleaseState.REVOKED:
             return Severity.CRITICAL, "is revoked"
         case ReleaseState.LAPSED:
-            return Severity.CRITICAL, "has lapsed: its break-glass ended, and nothing ratified it"
+            return Severity.CRITICAL, "is no longer valid because its break-glass approval expired"
         case state:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
-            return (
-                Severity.CRITICAL if state is ReleaseState.REJECTED else Severity.FACT,
-                kind + _ended_words(main),
-            )
+            severity = Severity.CRITICAL if state is ReleaseState.REJECTED else Severity.FACT
+            return severity, kind + _ended_text(main)
 
 
 def request_line(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) -> tuple[Severity, str]:
-    """Return how one request stands, such as a revocation of what is published."""
+    """Describe the status of a single request for a release, such as a pending revocation."""
     name = f"{record.product} {record.version}"
     if request.action is not Action.RELEASE or request.ratifies:
-        name = f"The {request.kind} of {name}"
+        name = f"The {request.noun} {'on' if request.action is Action.HOLD else 'of'} {name}"
     if request.is_open:
-        return Severity.WAITING, f"{name} {_waiting_words(record, request, viewer)}"
-    return Severity.FACT, f"{name} {_ended_words(request)}"
+        return Severity.WAITING, f"{name} {_waiting_text(record, request, viewer, brief=False)}."
+    return Severity.FACT, f"{name} {_ended_text(request)}."
 
 
-def _ended_words(request: RequestRecord) -> str:
+def _ended_text(request: RequestRecord) -> str:
     if request.is_interrupted:
         return "was interrupted by a policy change"
     by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
-    return _ENDED[request.ending or EndReason.EXPIRED] + by
+    return _END_REASON_TEXTS[request.ending or EndReason.EXPIRED] + by
 
 
-def _waiting_words(record: ReleaseRecord, request: RequestRecord, viewer: Viewer) -> str:
+def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
     if request.commits_at is not None:
-        return f"goes out at {time_text(request.commits_at)}, unless somebody vetoes"
+        outcome = f". If no one vetoes it, its bundle will be published after that time, {_ONCE_WITNESSED}"
+        return f"can be vetoed until {time_text(request.commits_at)}{'' if brief else outcome}"
     if request.is_in_veto_window:
-        return "has its quorum, and can be released at any moment unless somebody vetoes"
-    left = f"ends {distance_text(request.deadline, at=record.as_of)}"
+        return "has its quorum, and can take effect at any moment unless someone vetoes it"
+    remaining = distance_text(request.deadline, at=record.as_of).removeprefix("just ")
+    deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.awaits:
-        return f"waits, but nobody is left who can approve; {left}"
-    return f"{missing_text(request, viewer, limit=4)}; {left}"
+        return f"is still open, but no one is left who can approve it{deadline}"
+    return missing_text(request, viewer, limit=4) + deadline
 
 
 def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
-    """Role by role, where one list would say that any of these people will do."""
-    seats = [role for role in request.seats if role.awaits and len(role.signed) < role.needs]
-    if len({role.awaits for role in seats}) < 2 or len(request.awaits) <= request.missing:
-        return awaited_text(request.awaits, request.missing, viewer, limit=limit)
-    if sum(len(role.awaits) for role in seats) > limit:
+    """Return a phrase such as ``is waiting for bob and carol`` that says whose approvals are missing.
+
+    The names are grouped by role if a single list would wrongly suggest that any of these people can
+    provide the missing approvals.
+    """
+    roles = [role for role in request.seats if role.awaits and len(role.signed) < role.needs]
+    if len({role.awaits for role in roles}) < 2 or len(request.awaits) <= request.missing:
+        return f"is waiting {awaited_text(request.awaits, request.missing, viewer, limit=limit)}"
+    if sum(len(role.awaits) for role in roles) > limit:
         you = " (you can approve)" if viewer.name in request.awaits else ""
-        return f"waits for {names_text(role.role for role in seats)}{you}"
-    parts = (awaited_text(role.awaits, role.needs - len(role.signed), viewer) for role in seats)
-    return "waits " + ", and ".join(part.removeprefix("waits ") for part in parts)
+        return f"is waiting for {names_text(role.role for role in roles)}{you}"
+    parts = (awaited_text(role.awaits, role.needs - len(role.signed), viewer) for role in roles)
+    return "is waiting " + ", and ".join(parts)
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
+    """Return the phrase that follows "waiting", such as ``for 2 approvals from you, bob, or carol``."""
     has_choice = missing < len(names)
-    some = f"{missing} approvals from " if has_choice and missing > 1 else ""
-    return f"waits for {some}{names_text(names, 'or' if has_choice else 'and', you=viewer.name, limit=limit)}"
+    count = f"{missing} approvals from " if has_choice and missing > 1 else ""
+    return f"for {count}{names_text(names, 'or' if has_choice else 'and', you=viewer.name, limit=limit)}"
 
 
 def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]]:
-    """Return labels and commands, the most pressing last.  This viewer may run each that names no other."""
+    """Return the suggested next steps as pairs of a label and a command, with the most urgent step last.
+
+    The viewer is allowed to run each command, unless its label says that someone else must run it.
+    """
     release = f"{record.product}@{record.version}"
     several = sum(request.is_open for request in record.requests) > 1
     commands: list[tuple[str, str]] = []
@@ -149,74 +170,81 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
         if step.do in (PendingAction.RESUME, PendingAction.RENEW):
             commands += _commands_after_policy_change(step, viewer)
             continue
-        if _awaits_others_to_stop(step, record, viewer):
-            label = f"Call {names_text(step.who, 'or', limit=3)} to run:"
+        if _needs_others_to_stop_release(step, record, viewer):
+            label = f"Call {names_text(step.who, 'or', limit=3)} and ask them to run:"
             commands.append((label, f"quorumseal approve {release}{which}"))
             continue
-        for label, words, options in _commands_for(step, record, viewer):
-            commands.append((label, f"quorumseal {words} {release}{which}{options}{viewer.options}"))
+        for label, subcommand, options in _commands_for(step, record, viewer):
+            commands.append((label, f"quorumseal {subcommand} {release}{which}{options}{viewer.options}"))
     if record.verdict.state is ReleaseState.PUBLISHED and not commands:
-        commands.append(("Get its bundle:", f"quorumseal fetch {release}{viewer.options}"))
+        commands.append(("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
     return commands
 
 
 def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:
-    """These commands name no release, because each handles all of the signer's requests at once."""
+    """Yield the ``--reapprove`` commands, which take no release because they cover all affected requests."""
     if step.do is PendingAction.RENEW:
         if viewer.name in step.who:
-            yield "Renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
+            yield "To renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
     elif viewer.name in step.who:
-        yield "Resume your interrupted requests:", f"quorumseal request --reapprove{viewer.options}"
+        yield "To resume your interrupted requests:", f"quorumseal request --reapprove{viewer.options}"
     else:
-        yield f"Ask {names_text(step.who)} to resume it:", "quorumseal request --reapprove"
+        yield f"To resume the request, ask {names_text(step.who)} to run:", "quorumseal request --reapprove"
 
 
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
-    """Return what publishers must do for those who check a stopped release by its release key."""
+    """Return advice to remove the release-key signatures of a release that is revoked or on hold.
+
+    Tools such as GPG do not read the status file, so they continue to accept these signatures. Returns None
+    if the product has no release key.
+    """
     if not any(record.product in key.products for key in policy.release_keys):
         return None
-    directory = f"{record.product}@{record.version}.signatures"
-    return f"gpg and other tools do not hear of this. Take {directory} off your downloads and mirrors."
+    advice = f"Remove {record.product}@{record.version}.signatures from your download site and mirrors."
+    return f"Tools such as GPG will still accept this release's signatures. {advice}"
 
 
 def status_command(viewer: Viewer) -> tuple[str, str]:
+    """Return a label with either the path of the updated status file or the command that downloads it."""
+    label = "To inform your users, publish the updated status file"
     if viewer.status_file is not None:
-        return "Consumers learn it once you give them:", shell_quote(viewer.status_file)
-    return "Consumers learn it from the new status file:", f"quorumseal fetch --status{viewer.options}"
+        return f"{label}:", shell_quote(viewer.status_file)
+    return f"{label}. To download it:", f"quorumseal fetch --status{viewer.options}"
 
 
-def _awaits_others_to_stop(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> bool:
-    """Nobody should sit and wait while consumers still take what is in doubt."""
+def _needs_others_to_stop_release(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> bool:
+    """Return whether a hold or revocation is waiting for approval from people other than the viewer.
+
+    The viewer should call those people instead of waiting, because users can still install the release.
+    """
     is_stop = step.request is not None and not record.request(step.request).action.releases
     return is_stop and step.do is PendingAction.DECIDE and viewer.name not in step.who
 
 
 def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
+    """Yield the label, subcommand, and options that the viewer needs for a step, if the viewer can act."""
     is_mine = viewer.name in step.who
-    # A reminder that comes sooner after the last would be refused.
-    is_quiet = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
+    # Do not suggest a reminder after recent activity. The coordinator limits the rate of reminders.
+    can_remind = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
     match step.do:
         case PendingAction.DECIDE if is_mine:
-            yield "Approve it, or reject:", "approve", ""
+            yield "To review and approve it:", "approve", ""
         case PendingAction.DECIDE if (
-            is_quiet and step.request and viewer.name == record.request(step.request).requester
+            can_remind and step.request and viewer.name == record.request(step.request).requester
         ):
-            yield f"Remind {names_text(step.who, limit=3)}:", "remind", ""
+            yield f"To remind {names_text(step.who, limit=3)}:", "remind", ""
         case PendingAction.VETO if is_mine:
             yield "To veto it:", "reject", " --reason TEXT"
         case PendingAction.DECIDE | PendingAction.WITNESS | PendingAction.VETO:
-            yield "Wait for it:", "wait", ""
+            yield "To wait for the result:", "wait", ""
         case PendingAction.RERUN_JOB:
-            yield (
-                "If the coordinator does not resume it within a minute, rerun the CI job. To check:",
-                "wait",
-                "",
-            )
+            advice = "If the coordinator does not resume the request within a minute, rerun the CI job."
+            yield f"{advice} To check:", "wait", ""
         case PendingAction.RATIFY if is_mine:
-            yield "Ask the full quorum to ratify it:", "request", ""
+            yield "To request the regular approvals (ratification):", "request", ""
         case PendingAction.REPORT if is_mine:
-            yield "Say what happened:", "report", " --reason TEXT"
+            yield "To submit the incident report:", "report", " --reason TEXT"
         case PendingAction.ASK_AGAIN if is_mine:
-            yield "Ask again for the same files:", "request", ""
+            yield "To request approval of the same files again:", "request", ""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What happened to a release, by the log's times."""
+"""Draws a release's timeline, using the timestamps that are recorded in the log."""
 
 from collections.abc import Sequence
 from datetime import UTC
@@ -14,10 +14,11 @@ MAX_SHOWN_EVENTS: Final = 30
 
 
 def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: bool = False) -> None:
+    """Draw the most recent events, or all events if ``whole`` is true."""
     shown = events if whole else events[-MAX_SHOWN_EVENTS:]
     screen.line("Timeline (UTC)")
     if earlier := len(events) - len(shown):
-        screen.add(f"{count_text(earlier, 'earlier event')}: --explain shows all")
+        screen.add(f"{count_text(earlier, 'earlier event')} (use --explain to see all events)")
     width, day = max((len(day_text(event.at)) for event in shown), default=0), ""
     for event in shown:
         before, day = day, day_text(event.at)
@@ -28,6 +29,7 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
 
 
 def event_text(event: TimelineEvent) -> str:
-    despite = f" despite {count_text(len(event.despite), 'warning')}" if event.despite else ""
+    """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
+    accepted = f" (accepted {count_text(len(event.despite), 'warning')})" if event.despite else ""
     until = "" if event.until is None else f" to {time_text(event.until)}"
-    return f"{event.who} {event.what}{despite}{until}" if event.who else event.what
+    return f"{event.who} {event.description}{accepted}{until}" if event.who else event.description

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Instants and durations as people say them.  All are in UTC, so that two people can compare screens."""
+"""Formats dates, times, and durations for display.
+
+Times are always shown in UTC, so that people in different time zones can compare their screens.
+"""
 
 from datetime import UTC, datetime, timedelta
 from typing import Final
@@ -10,18 +13,18 @@ _UNITS: Final = (("day", timedelta(days=1)), ("hour", timedelta(hours=1)), ("min
 
 
 def day_text(at: datetime) -> str:
-    """Return ``3 Nov 2026``."""
+    """Format the UTC date of a timestamp, such as ``3 Nov 2026``."""
     utc = at.astimezone(UTC)
     return f"{utc.day} {utc:%b} {utc.year}"
 
 
 def time_text(at: datetime) -> str:
-    """Return ``3 Nov 2026, 16:30 UTC``."""
+    """Format a timestamp as a UTC date and time, such as ``3 Nov 2026, 16:30 UTC``."""
     return f"{day_text(at)}, {at.astimezone(UTC):%H:%M} UTC"
 
 
 def distance_text(then: datetime, *, at: datetime) -> str:
-    """Return ``12 minutes ago``, ``in 3 days`` or ``just now``, rounded down."""
+    """Format ``then`` relative to ``at``, rounded down: ``2 hours ago``, ``in 3 days``, or ``just now``."""
     for unit, length in _UNITS:
         if count := abs(then - at) // length:
             amount = count_text(count, unit)
@@ -30,7 +33,7 @@ def distance_text(then: datetime, *, at: datetime) -> str:
 
 
 def duration_text(duration: timedelta) -> str:
-    """Return ``3 days`` or ``90 minutes``: exactly, in the largest unit that fits."""
+    """Format a duration in the largest unit that divides it evenly, such as ``3 days`` or ``90 minutes``."""
     for unit, length in _UNITS:
         if duration and not duration % length:
             return count_text(duration // length, unit)

@@ -1,9 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Make other people's text safe to show: it cannot move the cursor or look like another text.
+"""Escapes untrusted text for display, to prevent terminal escape injection and Unicode spoofing.
 
-An unreadable character becomes its code point, ``⟨U+202E⟩``.  Notes about the text have the same brackets,
-which the text cannot contain: ``⟨mixed scripts: Cyrillic, Latin⟩`` after a word, ``⟨right-to-left⟩ … ⟨end⟩``
-around text that would reorder its neighbors, ``⟨… 12 more characters⟩``.
+Without escaping, an attacker could move the cursor to overwrite a warning, reorder text with bidirectional
+control characters, or imitate a trusted name with lookalike letters (a homograph attack).
+
+A character that is not on the allowlist is replaced with its code point, such as ``⟨U+202E⟩``. Annotations
+use the same angle brackets. An attacker cannot forge an annotation, because angle brackets in the input are
+also escaped. The annotations are:
+
+* ``⟨mixed scripts: Cyrillic, Latin⟩`` after a word that could be mistaken for a different word.
+* ``⟨right-to-left⟩`` and ``⟨end⟩`` around text that could otherwise reorder the text next to it.
+* ``⟨… 12 more characters⟩`` after text that was truncated.
 """
 
 import os
@@ -15,29 +22,30 @@ from unicodedata import category, name, normalize
 
 from quorumseal.unsafe_characters import is_invisible
 
-# Allowed are the letters of today's scripts (recommended by Unicode's UAX 31) and some punctuation. Symbols,
-# digits of other scripts, and letters for mathematics or phonetics are not: they can look like other
-# characters.
+# The allowlist contains printable ASCII, the letters of the modern scripts that Unicode UAX 31 recommends,
+# and some punctuation. It excludes other symbols, non-ASCII digits, and mathematical or phonetic letters,
+# because they can be mistaken for other characters.
 SCRIPTS: Final = frozenset(
     """
     ARABIC ARMENIAN BENGALI BOPOMOFO CJK CYRILLIC DEVANAGARI ETHIOPIC GEORGIAN GREEK GUJARATI GURMUKHI HANGUL
     HEBREW HIRAGANA KANNADA KATAKANA KHMER LAO LATIN MALAYALAM MYANMAR ORIYA SINHALA TAMIL TELUGU THAANA THAI
     TIBETAN
-    """.split()  # noqa: SIM905 - a list of words is read as one
+    """.split()  # noqa: SIM905 - this is easier to read than a list literal
 )
-"""The first word in the Unicode names of each script's letters."""
+"""The allowed scripts, each identified by the first word of its letters' Unicode character names."""
 
 RIGHT_TO_LEFT: Final = frozenset({"ARABIC", "HEBREW", "THAANA"})
 
-PUNCTUATION: Final = frozenset("\u201c\u201d\u2018\u2019«»–—…•€£¥§°¿¡。、「」『』")  # noqa: RUF001 - shown as it is
+PUNCTUATION: Final = frozenset("\u201c\u201d\u2018\u2019«»–—…•€£¥§°¿¡。、「」『』")  # noqa: RUF001 - intentional
 
-# scripts that one word may mix, also with Latin (Unicode's UTS 39, "highly restrictive")
+# A word may mix the scripts in one of these sets, and also Latin (Unicode UTS 39, "highly restrictive").
 _WRITTEN_TOGETHER: Final = (
     frozenset({"CJK", "HIRAGANA", "KATAKANA"}),
     frozenset({"CJK", "BOPOMOFO"}),
     frozenset({"CJK", "HANGUL"}),
 )
-# a word of only these letters looks Latin; Russian has everyday words of one or two of them
+# A word that consists only of these Cyrillic, Greek, or Armenian letters looks like a Latin word. Words of
+# one or two letters are not flagged, because many common Russian words would match.
 _LOOKS_LATIN: Final = frozenset(
     "\u0430\u0441\u0435\u0456\u0458\u043e\u0440\u0455\u0443\u0445\u04bb\u0501\u051b\u051d\u04cf"
     "\u0410\u0412\u0421\u0415\u041d\u0406\u0408\u041a\u041c\u041e\u0420\u0405\u0422\u0423\u0425\u04c0"
@@ -49,7 +57,7 @@ _COMBINING_ACCENTS: Final = range(0x300, 0x370)
 
 
 def script_of(letter: str) -> str:
-    """Return the script of an allowed letter or mark, else the empty string."""
+    """Return the script of a letter or combining mark, or an empty string if the character is not allowed."""
     if letter.isascii():
         return "LATIN" if letter.isalpha() else ""
     full_name = name(letter, "")
@@ -69,13 +77,14 @@ def script_of(letter: str) -> str:
 
 
 def is_mark_allowed(mark: str, base: str) -> bool:
+    """Return whether a combining mark may be displayed unescaped after the given base character."""
     if ord(mark) in _COMBINING_ACCENTS:
         return len(normalize("NFC", base + mark)) == 1
     return script_of(mark) not in {"", "LATIN"} and script_of(mark) == script_of(base)
 
 
 def lookalike_warning(word: str) -> str:
-    """Return why a word may be taken for another one; empty if it may not."""
+    """Return the reason why a word could be mistaken for another word, or an empty string if none applies."""
     scripts = {script for script in map(script_of, word) if script}
     others = scripts - {"LATIN"}
     if len(scripts) > 1 and not any(others <= together for together in _WRITTEN_TOGETHER):
@@ -87,80 +96,85 @@ def lookalike_warning(word: str) -> str:
     return ""
 
 
-MAX_FOREIGN_CHARS: Final = 200
-_MARKS_IN_A_ROW: Final = 4
+MAX_UNTRUSTED_CHARS: Final = 200
+_MAX_CONSECUTIVE_MARKS: Final = 4
 _MAX_UNBROKEN_CHARS: Final = 50
-"""So much in quotes stays on one line of a usual terminal."""
+"""The longest quoted name that is expected to fit on one line of a typical terminal."""
 _PLAIN_ASCII: Final = re.compile(r"[ -~]*")
 
 
 def shell_quote(text: str) -> str:
-    """Return a name as one word for a shell, quoted if needed."""
-    if _readable(text) == text:
+    """Quote text, if necessary, so that it is safe to display and a shell reads it as a single argument."""
+    if _escape(text) == text:
         return shlex.quote(text)
-    # $'…' spells out invisible and misleading characters, and is the same word for the shell
-    return "$'" + "".join(map(_spelt, os.fsencode(text))) + "'"
+    # ANSI-C quoting ($'…') displays invisible and misleading characters as escape sequences, which the shell
+    # converts back to the original bytes.
+    return "$'" + "".join(map(_escape_byte, os.fsencode(text))) + "'"
 
 
 def as_name(text: str) -> str:
-    """Like ``shell_quote``, for a name that somebody else chose.  Wrapped, no part of it reads as a sentence."""
-    word = shell_quote(text)
-    if " " not in text or (word == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
-        return word
-    return "$'" + "".join(map(_spelt, os.fsencode(text))).replace(" ", "\\x20") + "'"
+    """Quote an untrusted name like ``shell_quote``, and also prevent the name from being word-wrapped.
+
+    Spaces in a long name are escaped. Otherwise, an attacker could choose a file name that wraps so that
+    part of the name looks like a sentence from Quorumseal.
+    """
+    quoted = shell_quote(text)
+    if " " not in text or (quoted == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
+        return quoted
+    return "$'" + "".join(map(_escape_byte, os.fsencode(text))).replace(" ", "\\x20") + "'"
 
 
-def _spelt(byte: int) -> str:
+def _escape_byte(byte: int) -> str:
     if byte in b"\\'":
         return f"\\{chr(byte)}"
     return chr(byte) if 0x20 <= byte <= 0x7E else f"\\x{byte:02x}"
 
 
-def visible(text: str, *, limit: int = MAX_FOREIGN_CHARS) -> str:
-    """Return at most ``limit`` characters of the text as one line."""
-    line, rest = _readable(text[:limit]), len(text) - limit
+def visible(text: str, *, limit: int = MAX_UNTRUSTED_CHARS) -> str:
+    """Escape untrusted text for display on one line, and truncate it after ``limit`` input characters."""
+    line, rest = _escape(text[:limit]), len(text) - limit
     return line if rest <= 0 else f"{line}⟨… {rest} more character{'s' if rest > 1 else ''}⟩"
 
 
-def _readable(text: str) -> str:
+def _escape(text: str) -> str:
     if _PLAIN_ASCII.fullmatch(text):
         return text
-    shown = "".join(_words(_pieces(text)))
+    shown = "".join(_annotate_lookalikes(_escape_characters(text)))
     if any(script_of(letter) in RIGHT_TO_LEFT for letter in shown):
         return f"⟨right-to-left⟩{shown}⟨end⟩"
     return shown
 
 
-def _pieces(text: str) -> Iterator[str]:
-    """Yield each allowed character, and others as code points in brackets."""
+def _escape_characters(text: str) -> Iterator[str]:
+    """Yield each allowed character unchanged, and each other character as its code point in brackets."""
     base, marks = "", 0
-    for each in text:
-        if category(each)[0] == "M":
+    for character in text:
+        if category(character)[0] == "M":
             marks += 1
-            stays = bool(base) and marks <= _MARKS_IN_A_ROW and is_mark_allowed(each, base)
-            composed = normalize("NFC", base + each)
+            is_allowed = bool(base) and marks <= _MAX_CONSECUTIVE_MARKS and is_mark_allowed(character, base)
+            composed = normalize("NFC", base + character)
             base = composed if len(composed) == 1 else base
         else:
-            letter = script_of(each)
-            base, marks = each if letter else "", 0
-            stays = " " <= each <= "~" or bool(letter) or each in PUNCTUATION
-        yield each if stays else f"⟨U+{ord(each):04X}⟩"
+            script = script_of(character)
+            base, marks = character if script else "", 0
+            is_allowed = " " <= character <= "~" or bool(script) or character in PUNCTUATION
+        yield character if is_allowed else f"⟨U+{ord(character):04X}⟩"
 
 
-def _words(pieces: Iterator[str]) -> Iterator[str]:
-    """Yield the pieces, with a note after each word that looks like another one."""
+def _annotate_lookalikes(pieces: Iterator[str]) -> Iterator[str]:
+    """Yield the escaped text, adding an annotation after each word that could be mistaken for another."""
     word = ""
     for piece in pieces:
         if len(piece) == 1 and category(piece)[0] in "LMN":
             word += piece
         else:
-            yield from _word(word)
+            yield from _annotate_word(word)
             yield piece
             word = ""
-    yield from _word(word)
+    yield from _annotate_word(word)
 
 
-def _word(word: str) -> Iterator[str]:
+def _annotate_word(word: str) -> Iterator[str]:
     yield word
-    if not word.isascii() and (why := lookalike_warning(word)):
-        yield f"⟨{why}⟩"
+    if not word.isascii() and (warning := lookalike_warning(word)):
+        yield f"⟨{warning}⟩"

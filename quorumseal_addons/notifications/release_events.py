@@ -83,7 +83,7 @@ class ReleaseEvents:
             at=at,
             to=everybody(self._state) if is_for_all else frozenset({self._main.requester}),
             subject=subject,
-            paragraphs=("\n".join([f"{line}.", *more]),),
+            paragraphs=("\n".join([f"{line.removesuffix('.')}.", *more]),),
             command=f"quorumseal show {self._case.release}",
         )
 

@@ -148,7 +148,7 @@ class RequestEvents:
             if request.action is Action.BREAK_GLASS
             else frozenset({request.requester}),
             subject=line.partition(": ")[0],
-            paragraphs=(f"{line}. {self._requester()} had asked for it.",),
+            paragraphs=(f"{line} {self._requester()} had asked for it.",),
             command=f"quorumseal show {self._case.release}",
         )
 

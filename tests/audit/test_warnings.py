@@ -84,7 +84,7 @@ def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     org.look()
     assert explained(org) == {
         "warnings": ["scanner (a machine) approved widget@1.0 despite 1 warning: script"],
-        "disagreements": ["alice, carol and scanner (a machine) found different things in widget@1.0"],
+        "disagreements": ["alice, carol, and scanner (a machine) found different things in widget@1.0"],
     }
     assert "scanner gave no reason" in check(org).text
 

@@ -25,17 +25,22 @@ def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
 
 
 @for_each_row(
-    "mark, told",
+    "mark, expected",
     [
         (Severity.WARNING, Severity.WARNING),
         (Severity.UNKNOWN, Severity.UNKNOWN),
         (Severity.PROVED, Severity.FACT),
     ],
 )
-def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity, told: Severity) -> None:
+def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity, expected: Severity) -> None:
     assert len(arrange_findings(many(40, mark))) == 40
     *kept, last = arrange_findings([*many(41, mark), SCRIPT])
-    assert (kept[0], len(kept), last.mark, last.says) == (SCRIPT, 39, told, "3 more findings have no room")
+    assert (kept[0], len(kept), last.mark, last.says) == (
+        SCRIPT,
+        39,
+        expected,
+        "3 more findings were omitted",
+    )
 
 
 def test_the_largest_findings_can_be_read() -> None:

@@ -242,7 +242,9 @@ def test_a_calmer_second_approval_takes_no_warning_back() -> None:
 def test_one_member_cannot_add_findings_without_end() -> None:
     org = OrgWithFindings()
     for attempt in range(3):
-        flood = (Finding(code=f"c{attempt}-{each}", mark=Severity.CRITICAL, says="x") for each in range(40))
+        flood = (
+            Finding(code=f"c{attempt}-{number}", mark=Severity.CRITICAL, says="x") for number in range(40)
+        )
         org.reject(org.approve(org.ask(), "alice", notes=org.found(*flood)), "rita")
     assert len(org.record().findings) == 40
 

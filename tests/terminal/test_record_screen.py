@@ -44,9 +44,9 @@ def show(org: OrgWithFindings) -> str:
 
 def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None:
     (org := OrgWithFindings()).release(by="alice dan")
-    others = tuple(each for each in POLICY.signers if each.name != "dan")
+    others = tuple(member for member in POLICY.signers if member.name != "dan")
     org.change(signers=others, revoked_keys=revoked_keys("dan"))
-    assert "security     the key that approved it is revoked" in show(org)
+    assert "security     the approver's key was revoked" in show(org)
 
 
 def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
@@ -58,32 +58,34 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
     )
     last = drawn(lambda screen: draw_next(screen, org.record(), CAROL))
     assert review(org, BUILT, address) + last == dedent("""\
-        ○ widget 1.0 waits for you or dan; ends in 2 days
-        ✗ 2 warnings. Ask before you approve.
+        ○ widget 1.0 is waiting for you or dan. The deadline is in 2 days.
+        ✗ This request has 2 warnings. Discuss them with the requester before you
+          approve.
 
-        rita asks to release 1 file
+        rita requested a release of 1 file
           │ widget.tar.gz
 
-        Found by alice
+        Findings signed by alice
           ✗ │ A new script runs
             │   node setup.js
 
-        Found on this machine
+        Findings on this computer
           ! A new address
             │ https://x.example
           ✓ Built from commit 9c41e7a
-          ! alice approved without some of these warnings. Ask why.
+          ! alice did not report some of these warnings when approving. Ask them which
+            files they compared.
 
-        Approvals, 1 of 2
-          ! engineering  alice, despite 1 warning
-            alice writes
+        Approvals (1 of 2)
+          ! engineering  alice (accepted 1 warning)
+            Comment from alice
             │ Our helper
-          ○ security     waits for you or dan
+          ○ security     waiting for you or dan
 
-        rita writes
+        Reason given by rita
           │ Faster start-up.
 
-        Approve it, or reject:  quorumseal approve widget@1.0
+        To review and approve it:  quorumseal approve widget@1.0
         """)
 
 
@@ -93,20 +95,20 @@ def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning(
     text = review(
         org, Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
     )
-    assert ("✗ 1 warning." in text, "Ask why" in text) == (True, False)
+    assert ("✗ This request has 1 warning." in text, "did not report" in text) == (True, False)
 
 
 def test_there_is_no_all_clear() -> None:
     (org := OrgWithFindings()).ask()
-    assert review(org, BUILT).splitlines()[1] == "? No program judged what the code does."
+    assert review(org, BUILT).splitlines()[2] == "? Quorumseal does not assess whether the code is safe."
 
 
 def test_the_review_of_a_revocation_says_so_first() -> None:
     (org := OrgWithFindings()).release()
     org.ask("rita", "revoke")
     text = review(org)
-    assert text.startswith("○ The revocation of widget 1.0 waits for alice or bob, and for you or dan")
-    assert "rita asks to revoke it for good" in text
+    assert text.startswith("○ The revocation of widget 1.0 is waiting for alice or bob, and for you or dan")
+    assert "rita requested the permanent revocation of this release" in text
 
 
 def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
@@ -114,24 +116,24 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     org.approve(org.approve(org.ask(), "alice", notes=org.found(SCRIPT)), "carol")
     org.look()
     assert show(org) == dedent("""\
-        ! widget 1.0 is published, despite 1 warning
+        ! widget 1.0 is approved with 1 warning, and its bundle is published.
 
-        Found by alice
+        Findings signed by alice
           ✗ │ A new script runs
             │   node setup.js
 
         Timeline (UTC)
-          4 Jan 2027 09:01  rita asked for the release
-                     09:01  alice approved despite 1 warning
+          4 Jan 2027 09:01  rita requested the release
+                     09:01  alice approved (accepted 1 warning)
                      09:01  carol approved
-                     09:01  the release has its quorum
-                     09:01  the release is witnessed
+                     09:01  The request reached its quorum
+                     09:01  A witness cosigned the log
 
-        Approvals, 2 of 2
-          ! engineering  alice, despite 1 warning
+        Approvals (2 of 2)
+          ! engineering  alice (accepted 1 warning)
           ✓ security     you
 
-        Get its bundle:  quorumseal fetch widget@1.0
+        To download the bundle:  quorumseal fetch widget@1.0
         """)
     assert org.record().main in drawn(lambda screen: draw_record(screen, org.record(), CAROL, explain=True))
 
@@ -169,7 +171,7 @@ def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> Non
     org.approve(org.ask(), "alice", notes=org.found(*found))
     text = show(org)
     assert [text.count(f"{sign} │ ") for sign in "✗!?·"] == [10, 10, 10, 4]
-    assert "· 6 more facts" in text
+    assert "· 6 more informational findings" in text
 
 
 def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
@@ -177,23 +179,23 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
     org.release()
     org.attachments.clear()
     text = show(org)
-    assert "Found by you and alice\n  ✗ What was found is missing" in text
+    assert "Findings signed by you and alice\n  ✗ The signed findings are missing" in text
     assert "✓" not in text
 
 
 @for_each_row(
     "actions, days, mark, words",
     [
-        ("release", 0, Severity.PROVED, "is published"),
+        ("release", 0, Severity.PROVED, "has all required approvals, and its bundle is published"),
         ("release revoke", 0, Severity.CRITICAL, "is revoked"),
-        ("release hold", 0, Severity.CRITICAL, "is held until 7 Jan 2027, 09:02 UTC"),
+        ("release hold", 0, Severity.CRITICAL, "is on hold until 7 Jan 2027, 09:02 UTC"),
         (
             "break-glass",
             0,
             Severity.WARNING,
-            "is published by break-glass, and counts only until 7 Jan 2027, 09:01 UTC",
+            "is valid only until 7 Jan 2027, 09:01 UTC as a break-glass release, and its bundle is published",
         ),
-        ("break-glass", 3, Severity.CRITICAL, "has lapsed: its break-glass ended, and nothing ratified it"),
+        ("break-glass", 3, Severity.CRITICAL, "is no longer valid because its break-glass approval expired"),
     ],
 )
 def test_the_first_line_says_published_only_while_that_is_true(
@@ -203,29 +205,32 @@ def test_the_first_line_says_published_only_while_that_is_true(
     for action in actions.split():
         org.release(action=action)
     org.wait(days * DAY)
-    assert verdict_line(org.record(), CAROL) == (mark, f"widget 1.0 {words}")
+    assert verdict_line(org.record(), CAROL) == (mark, f"widget 1.0 {words}.")
 
 
 def test_each_viewer_is_told_only_commands_of_their_own() -> None:
-    def told(name: str | None, version: str = "1.0") -> list[str]:
+    def suggested(name: str | None, version: str = "1.0") -> list[str]:
         found = next_commands(org.record(version), Viewer(name=name, options=" --home h"))
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
 
     org = OrgWithFindings()
     first = org.ask()
     org.wait(HOUR)
-    assert [told(each) for each in ("carol", "rita", None)] == [
+    assert [suggested(name) for name in ("carol", "rita", None)] == [
         ["approve --home h"],
         ["remind --home h"],
         ["wait --home h"],
     ]
     org.ask("bob")
-    assert f"approve --request {first.digest[7:19]} --home h" in told("carol")
+    assert f"approve --request {first.digest[7:19]} --home h" in suggested("carol")
     org.approve(org.ask("rita", "break-glass", "2.0"))
-    assert (told("dan", "2.0"), told("rita", "2.0")) == (["reject --reason TEXT --home h"], ["wait --home h"])
+    assert (suggested("dan", "2.0"), suggested("rita", "2.0")) == (
+        ["reject --reason TEXT --home h"],
+        ["wait --home h"],
+    )
     org.wait(HOUR)
     org.look()
-    assert told("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
+    assert suggested("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
@@ -234,19 +239,20 @@ def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
     org.approve(org.ask("rita", "hold"), "alice")
     org.approve(org.ask(version="10.0"), "alice", notes=org.found(SCRIPT))
     org.reject(org.ask(version="2.0"), "dan")
-    records = [org.record(each) for each in ("1.0", "10.0", "2.0")]
+    records = [org.record(version) for version in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
-        ! widget@1.0   is still published
-          ○ The hold of widget 1.0 waits for you or dan; ends in 2 days
-        ○ widget@10.0  waits for you or dan; ends in 2 days; 1 warning
-        ✗ widget@2.0   was rejected by dan
+        ! widget@1.0   still valid; bundle published
+          ○ The hold on widget 1.0 is waiting for you or dan. The deadline is in 2
+            days.
+        ○ widget@10.0  waiting for you or dan; deadline in 2 days; 1 warning
+        ✗ widget@2.0   rejected by dan
         """)
 
 
 def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
     assert [count_text(1, "policy", "policies"), count_text(1200, "file")] == ["1 policy", "1,200 files"]
-    assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a or b"]
-    assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b and c", "a, b and 2 more"]
+    assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a, or b"]
+    assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b, and c", "a, b, and 2 more"]
     durations = (timedelta(0), timedelta(seconds=90), 1.5 * HOUR, 3 * DAY)
     assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
 
@@ -254,13 +260,13 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
 def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
     (org := OrgWithFindings()).ask()
     line = verdict_line(org.record(), CAROL)[1]
-    assert line == "widget 1.0 waits for alice or bob, and for you or dan; ends in 3 days"
+    assert line == "widget 1.0 is waiting for alice or bob, and for you or dan. The deadline is in 3 days."
     org = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
     org.ask()
-    assert "waits for engineering and security (you can approve);" in verdict_line(org.record(), CAROL)[1]
+    assert "waiting for engineering and security (you can approve)." in verdict_line(org.record(), CAROL)[1]
 
 
 def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
     org = OrgWithFindings(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
     org.approve(org.ask(), "alice carol bob/phone", notes=org.found(SCRIPT))
-    assert "Found by you and alice\n" in show(org)
+    assert "Findings signed by you and alice\n" in show(org)

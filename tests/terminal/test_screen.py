@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nothing leaves its place on a screen, whatever other people write."""
+"""Untrusted text cannot start a line, move the cursor, or overflow the width of a screen."""
 
 import io
 from datetime import timedelta, timezone

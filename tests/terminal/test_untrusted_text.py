@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Other people's text: what stays, what is spelt out, and what is said about it."""
+"""Which characters of untrusted text are shown unchanged, which are escaped, and which are annotated."""
 
 import os
 import shutil
@@ -124,16 +124,18 @@ _MANY = {"Cn", "Co", "Cs"}
 
 @pytest.mark.slow
 def test_an_invisible_character_is_spelt_out_wherever_it_stands(count: Callable[..., int]) -> None:
-    assigned = (each for each in map(chr, range(sys.maxunicode + 1)) if category(each) not in _MANY)
-    found = [each for each in assigned if is_invisible(each)]
+    assigned = (
+        character for character in map(chr, range(sys.maxunicode + 1)) if category(character) not in _MANY
+    )
+    found = [character for character in assigned if is_invisible(character)]
     assert len(found) > 500
-    for each in found[:: count(5, deep=1)]:
+    for character in found[:: count(5, deep=1)]:
         for before in ("", "a", "ក", "한", "ᄀ", "\u05d0"):
-            assert f"⟨U+{ord(each):04X}⟩" in visible(f"{before}{each}b"), ascii(before + each)
+            assert f"⟨U+{ord(character):04X}⟩" in visible(f"{before}{character}b"), ascii(before + character)
 
 
 def test_every_code_point_that_unicode_lets_a_screen_ignore_is_unseen() -> None:
-    """Default_Ignorable_Code_Point of Unicode 15.1, but for what is not a character."""
+    """Default_Ignorable_Code_Point of Unicode 15.1, except for noncharacters."""
     ignorable = (
         (0xAD, 0xAD), (0x34F, 0x34F), (0x61C, 0x61C), (0x115F, 0x1160), (0x17B4, 0x17B5), (0x180B, 0x180F),
         (0x200B, 0x200F), (0x202A, 0x202E), (0x2060, 0x206F), (0x3164, 0x3164), (0xFE00, 0xFE0F),
@@ -141,8 +143,10 @@ def test_every_code_point_that_unicode_lets_a_screen_ignore_is_unseen() -> None:
         (0xE0000, 0xE0FFF),
     )  # fmt: skip
     for first, last in ignorable:
-        assert [ascii(chr(each)) for each in range(first, last + 1) if not is_invisible(chr(each))] == []
-    assert [each for each in map(chr, range(0x20, 0x7F)) if is_invisible(each)] == []
+        assert [
+            ascii(chr(number)) for number in range(first, last + 1) if not is_invisible(chr(number))
+        ] == []
+    assert [character for character in map(chr, range(0x20, 0x7F)) if is_invisible(character)] == []
 
 
 def test_no_control_and_no_bidirectional_mark_stays_anywhere_in_unicode(count: Callable[..., int]) -> None:
@@ -166,13 +170,13 @@ def test_a_terminal_counts_every_character_that_stays_as_we_do(count: Callable[.
 @given(st.text(max_size=300))
 def test_shown_text_is_printable_and_of_bounded_length(text: str) -> None:
     shown = visible(text, limit=100)
-    assert all(each.isprintable() or category(each) == "Mn" for each in shown)
+    assert all(character.isprintable() or category(character) == "Mn" for character in shown)
     assert len(shown) < 100 * 60
 
 
 @given(st.text(alphabet=st.sampled_from("<>U+.04A1⟨⟩… more\u202e"), max_size=30))
 def test_two_texts_are_never_shown_alike(text: str) -> None:
-    """Undoing the code points gives the text back, so nothing can imitate a note of ours."""
+    """The escaping is reversible, so no input can imitate one of our annotations."""
     back, rest = "", visible(text, limit=len(text))
     while rest:
         if rest.startswith("⟨U+"):

@@ -157,7 +157,7 @@ def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phon
     """The phone would copy half a surrogate pair, and then nobody could read what it has signed."""
     content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
     phone.open(acme.look(acme.start(), "alice bob", content=content))
-    assert "What was found is missing, or cannot be read" in phone.words
+    assert "The signed findings are missing or unreadable" in phone.words
 
 
 def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(

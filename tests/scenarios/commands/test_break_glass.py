@@ -17,7 +17,7 @@ PAST_ITS_END: Final = timedelta(days=3, hours=1)
 
 def break_glass(team: ProcessOrg, version: str) -> None:
     team.run("alice", f"break-glass widget@{version} {team.build(version)} --reason 'Logins fail.' --yes")
-    assert "unless somebody vetoes" in team.run("bob", f"approve widget@{version} --yes").text
+    assert "If no one vetoes it" in team.run("bob", f"approve widget@{version} --yes").text
 
 
 def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_ratified(
@@ -30,7 +30,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 
     skip_time(team, PAST_THE_WINDOW)
 
-    assert "published by break-glass" in team.run("alice", "wait widget@1.1", ends=6).text
+    assert "as a break-glass release, and its bundle is published" in team.run("alice", "wait widget@1.1", ends=6).text
     assert "rejected by carol" in team.run("alice", "fetch widget@1.0", ends=3).text
     team.publish("widget@1.1")
     refused, allowed = team.verify("1.1"), team.verify("1.1", "--allow-break-glass --json")
@@ -41,7 +41,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 
     lapsed = team.verify("1.1", "--allow-break-glass")  # with nothing but the files that they had
     assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
-    assert "has lapsed" in team.run("alice", "wait widget@1.1", ends=4).text
+    assert "its break-glass approval expired" in team.run("alice", "wait widget@1.1", ends=4).text
     again = f"break-glass widget@1.2 {team.build('1.2')} --reason 'Logins fail again.' --yes"
     assert "quorumseal report widget@1.1" in team.run("alice", again, ends=3).text
     team.run("alice", "report widget@1.1 --reason 'A certificate had expired.' --yes")

@@ -18,7 +18,7 @@ PLAIN = "--new-key --no-passphrase --no-at-login --yes"
 
 def give_status(team: ProcessOrg, answer: CommandResult) -> None:
     """Give consumers the status file that a screen names."""
-    [named] = re.findall(r"once you give them: (\S+)", answer.text)
+    [named] = re.findall(r"publish the updated status file: (\S+)", answer.text)
     team.give("consumer", Path(named))
 
 
@@ -94,8 +94,8 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     team.run("alice", "key block carol --reason 'Left on a train' --yes")
     [line] = re.findall("quorumseal join .*", team.run("bob", "key block carol --yes").out)
     asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
-    assert "! widget 1.2 is still published" in asked.text
-    assert asked.text.endswith("Call bob to run: quorumseal approve widget@1.2")
+    assert "! widget 1.2 is still valid" in asked.text
+    assert asked.text.endswith("Call bob and ask them to run: quorumseal approve widget@1.2")
     revoked, sign = team.run("bob", "approve widget@1.2 --yes"), "quorumseal policy sign --since TIME"
     assert revoked.text.endswith(sign)
     give_status(team, revoked)

@@ -22,7 +22,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
 
     # D4: all three approve, so the requester counts; and two are not enough.
     acme.release("1.0", approvers="bob")
-    assert "waits for carol" in acme.run("alice", "fetch widget@1.0", ends=5).text
+    assert "is waiting for carol" in acme.run("alice", "fetch widget@1.0", ends=5).text
     waiting = acme.spawn("alice", "wait widget@1.0")
     (acme.machine("carol") / "widget-1.0.tar.gz").write_text("other bytes")
     acme.run("carol", "approve widget@1.0 widget-1.0.tar.gz --yes", ends=3)

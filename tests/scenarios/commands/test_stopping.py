@@ -28,7 +28,7 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
     acme.publish("--status")
     assert verified(acme) == (0, None)
 
-    assert "is held until" in acme.run("carol", "approve widget@1.0 --yes").text
+    assert "is on hold until" in acme.run("carol", "approve widget@1.0 --yes").text
     assert acme.run("alice", "fetch widget@1.0", ends=4).code == "release.held"
     acme.publish("--status")
     assert verified(acme) == (4, "release.held")

@@ -29,8 +29,8 @@ def approval_of(people: CliOrg) -> Approval:
 
 def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(people: CliOrg) -> None:
     people.run("rita", START)
-    assert "waits for carol or dan" in people.run("alice", APPROVE, "yes").text
-    assert "widget 1.0 is published" in people.run("carol", f"{APPROVE} --yes").text
+    assert "is waiting for carol or dan" in people.run("alice", APPROVE, "yes").text
+    assert "its bundle is published" in people.run("carol", f"{APPROVE} --yes").text
     assert "already approved" in people.refused("carol", f"{APPROVE} --yes", ends=0).text
     assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
 
@@ -38,7 +38,7 @@ def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(p
 def test_an_approver_who_is_no_witness_says_what_the_release_waits_for(people: CliOrg) -> None:
     people.run("rita", START)
     people.run("alice", f"{APPROVE} --yes")
-    assert "waits for a witness" in people.run("dan", f"{APPROVE} --yes").text
+    assert "as soon as a witness cosigns" in people.run("dan", f"{APPROVE} --yes").text
 
 
 def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
@@ -245,7 +245,7 @@ def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOr
 
 def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: CliOrg) -> None:
     people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
-    assert "unless somebody vetoes" in people.run("carol", f"{APPROVE} --yes").text
+    assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes").text
     people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")
     people.run("alice", "wait widget@1.0", ends=3)
 

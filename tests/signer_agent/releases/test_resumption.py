@@ -82,7 +82,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
         assert "was interrupted by a policy change" in answer.text
         assert answer.out.endswith("quorumseal request --reapprove\n")
     assert "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", ends=0).text
-    assert "Ask rita to resume it" in approved.run("alice", "show widget@1.0").text
+    assert "To resume the request, ask rita to run" in approved.run("alice", "show widget@1.0").text
     assert "Ask alice to renew their approvals" in approved.run("rita", "request --reapprove --yes").text
     assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --reapprove\n")
     approved.refused("bob", "approve --reapprove --yes", ends=0)

@@ -36,7 +36,7 @@ function looksAt(task) {
 function foundIn({kind, findings, isReadable}) {
   const file = findings && readJson(findings)
   if (fits(file, FINDINGS)) return file.findings.map(each => each.mark == 'proved' ? {...each, mark: 'claim'} : each)
-  return kind == 'approval' || !isReadable ? [finding('findings-missing', 'alarm', 'What was found is missing, or cannot be read')] : []
+  return kind == 'approval' || !isReadable ? [finding('findings-missing', 'alarm', 'The signed findings are missing or unreadable')] : []
 }
 
 function* findOnThisPhone(task) {
@@ -85,7 +85,7 @@ function writeFindings(task, shown) {
   const last = [finding('on-phone', 'fact', `Shown on a phone, with the findings of ${inWords(looked) || 'nobody'}`)]
   if (all.length >= MAX_FINDINGS) {
     const left = all.splice(MAX_FINDINGS - 2)
-    last.push(finding('more-findings', isCalm(left[0]) ? 'fact' : left[0].mark, `${left.length} more findings have no room`))
+    last.push(finding('more-findings', isCalm(left[0]) ? 'fact' : left[0].mark, `${left.length} more findings were omitted`))
   }
   return canonical({_type: FINDINGS._type, findings: worstFirst([...all, ...last])})
 }
