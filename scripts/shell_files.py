@@ -9,12 +9,11 @@ import sys
 from argparse import SUPPRESS, Action, ArgumentParser, _AppendAction
 from collections.abc import Iterator
 from functools import cache
-from importlib import import_module
 from pathlib import Path
 from shlex import quote
 from typing import Final
 
-from quorumseal.cli.command_table import COMMANDS, GROUPS
+from quorumseal.cli.command_table import COMMANDS, GROUPS, load_command
 from quorumseal.errors import ExitCode
 
 _MADE: Final = "Made by scripts/generate from the commands' own help.  Do not edit it."
@@ -36,7 +35,7 @@ _EXITS: Final = {
 @cache
 def arguments_of(command: str) -> tuple[Action, ...]:
     parser = ArgumentParser(add_help=False)
-    import_module(COMMANDS[command].module).add_arguments(parser)
+    load_command(command).add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
     return tuple(action for action in parser._actions if action.help != SUPPRESS)  # noqa: SLF001 - no other way
 
@@ -157,9 +156,7 @@ def _write_section(command: str) -> Iterator[str]:
         shapes.get(str(action.nargs), "{}").format(value_of(action)) for action in positionals_of(command)
     ]
     yield f'.SS "{_roff(" ".join(["quorumseal", command, *named, *needed]))}"'
-    for number, paragraph in enumerate(
-        import_module(COMMANDS[command].module).ABOUT.strip("\n").split("\n\n")
-    ):
+    for number, paragraph in enumerate(load_command(command).ABOUT.strip("\n").split("\n\n")):
         text = f".nf\n{_roff(paragraph)}\n.fi" if re.search("(?m)^ ", paragraph) else _roff(paragraph)
         yield f".PP\n{text}" if number else text
     for each in arguments_of(command):

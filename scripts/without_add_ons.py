@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from quorumseal.cli.command_table import ADD_ONS
+from quorumseal.addon_registry import ADD_ONS
 
 _PROJECT: Final = Path(__file__).parents[1]
 _COPIED: Final = (
@@ -28,7 +28,8 @@ _ONE_STORY: Final = ("tests/scenarios/commands/test_releasing.py", "-k", "three_
 _LOOK_AROUND: Final = """
 import importlib.util, sys
 from quorumseal.cli.main import main
-from quorumseal.cli.command_table import ADD_ONS, COMMANDS
+from quorumseal.addon_registry import ADD_ONS
+from quorumseal.cli.command_table import COMMANDS
 for name in sys.argv[1:]:
     assert name not in ADD_ONS and not importlib.util.find_spec(f"quorumseal_addons.{name}"), name
 for name in COMMANDS:
@@ -62,7 +63,7 @@ def _passes_without(names: Collection[str], stories: Collection[str]) -> bool:
             shutil.copy(_PROJECT / file, copy / file)
         for name in names:
             shutil.rmtree(copy / "quorumseal_addons" / name)
-        _remove_entries(copy / "quorumseal/cli/command_table.py", names)
+        _remove_entries(copy / "quorumseal/addon_registry.py", names)
 
         def passes(*words: str, stdout: int | None = None) -> bool:
             environment = {**os.environ, "PYTHONPATH": scratch}

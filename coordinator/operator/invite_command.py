@@ -19,7 +19,7 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.storage import Storage
-from quorumseal.cli.command_table import import_part
+from quorumseal.addon_api.hooks import PASSKEY_INVITER
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.record.severity import Severity
@@ -85,7 +85,7 @@ def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, 
     if check_database(settings, storage) is None:
         reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
         raise UserFacingError("usage.arguments", reason, "Invite phones after the founding.")
-    inviter = import_part("passkey inviter")
+    inviter = PASSKEY_INVITER.load()
     page = inviter.read_page(settings.directory.settings_file)
     with storage.writing() as transaction:
         invitations = invite_all(transaction, settings, [name], page=page)

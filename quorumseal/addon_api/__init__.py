@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where add-ons meet the core.  ``quorumseal.cli.command_table`` names their modules as strings.
+"""Where add-ons meet the core.  ``quorumseal.addon_registry`` names their modules as strings.
 
 A command or a service asks its ``host``.  A command may also make ``proposals``.
 ``inspectors`` and the readers of ``images`` and ``diffs`` each run as a ``child_process``.

@@ -5,11 +5,18 @@ import os
 import subprocess
 import sys
 from tempfile import TemporaryFile
-from typing import Final
+from typing import Final, Protocol
 
 from quorumseal.errors import QuorumsealError, require
 
 _LOGINS: Final = ("VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_")
+
+
+class Worker(Protocol):
+    """The interface of an inspector, a diff reader, or an image reader, which is run with ``python -m``."""
+
+    def main(self) -> None:
+        """Read one JSON request from standard input, and write the response to standard output."""
 
 
 def keyless_environment() -> dict[str, str]:

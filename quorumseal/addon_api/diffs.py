@@ -15,7 +15,7 @@ from typing import Final, TextIO
 
 from quorumseal.addon_api.child_process import ask_child
 from quorumseal.addon_api.inspectors import InspectionInput
-from quorumseal.cli.command_table import DIFF_READERS
+from quorumseal.addon_registry import DIFF_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.severity import Severity

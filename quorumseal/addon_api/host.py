@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from importlib import import_module
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeVar
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import UserFacingError
@@ -20,8 +20,8 @@ from quorumseal.rules.state import LogState
 from quorumseal.wire.transfer_files import Item
 
 ADD_ON_FAILED: Final = "add_on.failed"
-_AGENT_HOST: Final = "signer_agent.addon_host"
-"""It has ``add_host_options`` and ``open_host``.  No add-on imports it, so none depends on its insides."""
+
+_Host_contra = TypeVar("_Host_contra", contravariant=True)
 
 
 class AddOnHost(Protocol):
@@ -72,14 +72,33 @@ class AgentHost(AddOnHost, Protocol):
         """Yield all that the replica has, without asking the coordinator for new entries."""
 
 
+class Service(Protocol[_Host_contra]):
+    """The interface of an add-on module that runs in a background thread of an agent or a coordinator."""
+
+    def serve(self, host: _Host_contra, stop: threading.Event, /) -> None:
+        """Do the add-on's work until ``stop`` is set. The service may return earlier if it has no work."""
+
+
+class AgentHostProvider(Protocol):
+    """The interface of ``signer_agent.addon_host``, which add-ons use through the two functions below."""
+
+    def add_host_options(self, parser: ArgumentParser, /) -> None: ...
+
+    def open_host(self, options: AgentOptions, /) -> AbstractContextManager[AgentHost]: ...
+
+
+def _load_provider() -> AgentHostProvider:
+    # The import is dynamic because neither this library nor an add-on may depend on the agent's package.
+    return import_module("signer_agent.addon_host")
+
+
 def add_host_options(parser: ArgumentParser) -> None:
     """Add the options by which an add-on's command finds its agent."""
-    import_module(_AGENT_HOST).add_host_options(parser)
+    _load_provider().add_host_options(parser)
 
 
 def open_host(options: AgentOptions) -> AbstractContextManager[AgentHost]:
-    opened: AbstractContextManager[AgentHost] = import_module(_AGENT_HOST).open_host(options)
-    return opened
+    return _load_provider().open_host(options)
 
 
 @contextmanager
@@ -110,7 +129,8 @@ def start_services(modules: Iterable[str], host: AddOnHost, stop: threading.Even
         name = module.removeprefix("quorumseal_addons.").partition(".")[0]
         with reporting(host, f"the add-on {name}"):
             try:
-                import_module(module).serve(host, stop)
+                service: Service[AddOnHost] = import_module(module)
+                service.serve(host, stop)
             except UserFacingError as error:
                 error.reason = f"it is off until a restart: {error.reason}"
                 raise

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.addon_api.child_process import ask_child
-from quorumseal.cli.command_table import IMAGE_READERS
+from quorumseal.addon_registry import IMAGE_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
 from quorumseal.proofs.strict_json.objects import JsonObject

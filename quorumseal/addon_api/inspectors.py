@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Final
 
 from quorumseal.addon_api.child_process import ask_child
-from quorumseal.cli.command_table import INSPECTED_CHECKS, INSPECTORS
+from quorumseal.addon_registry import INSPECTED_CHECKS, INSPECTORS
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader

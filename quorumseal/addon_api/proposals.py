@@ -1,18 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How an add-on's command proposes a policy.  It gets no signing key: the agent shows, asks and signs."""
+"""Lets an add-on's command propose a policy change without access to the signing key.
+
+The add-on only describes the change. The agent displays the change, asks for confirmation, and signs it.
+"""
 
 from importlib import import_module
-from typing import Final
+from typing import Protocol
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.policy_config import PolicyConfig
 
-_POLICY_EDIT: Final = "signer_agent.organization.edit_command"
+
+class PolicyProposer(Protocol):
+    """The interface of the agent's ``policy edit`` module, which add-ons use through ``propose``."""
+
+    def propose_for_add_on(
+        self, options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, /, *, yes: bool
+    ) -> None: ...
 
 
 def propose(
     options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool
 ) -> None:
-    """Go on as ``policy edit`` does."""
-    import_module(_POLICY_EDIT).propose_for_add_on(options, config, edit_options, yes=yes)
+    """Propose ``config`` as the new policy, as ``quorumseal policy edit`` does. ``yes`` skips the prompt."""
+    proposer: PolicyProposer = import_module("signer_agent.organization.edit_command")
+    proposer.propose_for_add_on(options, config, edit_options, yes=yes)

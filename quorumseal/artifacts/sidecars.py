@@ -6,7 +6,7 @@ import shutil
 from collections.abc import Collection
 from contextlib import suppress
 
-from quorumseal.cli.command_table import DIRECTORIES_BESIDE
+from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -15,7 +15,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 def write_beside(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:
     """Make a release's directories hold these files, named ``DIRECTORY/NAME``, and no others; return them."""
     written = []
-    for kind in DIRECTORIES_BESIDE:
+    for kind in SIDECAR_DIRECTORIES:
         directory = os.path.join(parent, f"{release}.{kind}")
         own = {path.partition("/")[2]: data for path, data in files if path.startswith(f"{kind}/")}
         if own or os.path.lexists(directory):

@@ -1,43 +1,38 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All commands and add-ons.  Modules are named as strings, so that a command loads only itself."""
+"""The table of all commands, and the sections in which ``quorumseal --help`` lists them.
 
-from collections.abc import Callable, Mapping
+The table names modules with strings, so that running one command does not import the others.
+"""
+
+from argparse import ArgumentParser
 from importlib import import_module
-from types import ModuleType
-from typing import Final
+from typing import Any, Final, Protocol, TypeVar
 
-from quorumseal.errors import UserFacingError
-from quorumseal.frozen import Frozen, field
+from quorumseal.addon_registry import ADD_ONS, Command
+from quorumseal.frozen import replace
 
-
-class Command(Frozen, kw_only=False):
-    """Its module has ``ABOUT``, ``add_arguments(parser)`` and ``run(arguments) -> int``."""
-
-    module: str
-    help: str
-    claim: str = "done"
-    """The field of its JSON that is false after an error."""
+_Options = TypeVar("_Options")
 
 
-class AddOn(Frozen):
-    """A directory of ``quorumseal_addons``.  Its modules are named from there; see ``quorumseal.addon_api``."""
+class CommandModule(Protocol[_Options]):
+    """The interface of a module that implements a command, either in the core or in an add-on."""
 
-    commands: Mapping[str, Command] = field(default_factory=dict)
-    groups: Mapping[str, str] = field(default_factory=dict)
-    inspectors: tuple[str, ...] = ()
-    checks: tuple[str, ...] = ()
-    """Those that its inspectors decide.  If one gives no answer, they have failed."""
-    diff_readers: tuple[str, ...] = ()
-    """At most one of all add-ons."""
-    agent_services: tuple[str, ...] = ()
-    coordinator_services: tuple[str, ...] = ()
-    image_readers: tuple[str, ...] = ()
-    parts: Mapping[str, str] = field(default_factory=dict)
-    """The modules that the core imports for one job each, by ``import_part``.  No two add-ons do the same."""
-    directories_beside: tuple[str, ...] = ()
-    """What it may publish beside a bundle, as ``PRODUCT@VERSION.DIRECTORY``."""
+    @property
+    def ABOUT(self) -> str:  # noqa: N802 - a constant of the module
+        """The description that ``--help`` shows. Its lines are shorter than 80 columns."""
+
+    @property
+    def Options(self) -> type[_Options]:  # noqa: N802 - a class of the module
+        """The subclass of ``CommandOptions`` that receives the parsed command line."""
+
+    def add_arguments(self, parser: ArgumentParser) -> None:
+        """Declare the command's arguments, except for ``--json``, which every command has."""
+
+    def run(self, options: _Options) -> int:
+        """Run the command and return its exit code. To fail, raise a ``QuorumsealError``."""
 
 
+_CONSUMER: Final = "quorumseal.consumer"
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
@@ -47,159 +42,77 @@ _OPERATOR: Final = "coordinator.operator"
 # fmt: off
 _CORE_COMMANDS: Final = {
     "verify": Command(
-        "quorumseal.consumer.verify_command",
-        "check that files are a release that a quorum approved",
-        "verified",
+        f"{_CONSUMER}.verify_command", "Verify that files belong to an approved release", "verified"
     ),
     "trust update": Command(
-        "quorumseal.consumer.trust_command", "move a trust file on to the newest root and policy", "trusted"
+        f"{_CONSUMER}.trust_command", "Update a trust file to the latest root and policy", "trusted"
     ),
 
-    "request": Command(f"{_REQUESTS}.request_command", "ask for the approval of a release"),
-    "extend": Command(f"{_REQUESTS}.extend_command", "give a request more time"),
-    "cancel": Command(f"{_REQUESTS}.cancel_command", "take your request back"),
-    "remind": Command(f"{_REQUESTS}.remind_command", "remind those who have not decided"),
-    "revoke": Command(f"{_REQUESTS}.revoke_command", "ask to take a release back for good"),
-    "break-glass": Command(f"{_REQUESTS}.break_glass_command", "release with fewer people, for a while"),
-    "hold": Command(f"{_REQUESTS}.hold_command", "stop a release with fewer people, for a while"),
-    "report": Command(f"{_REQUESTS}.report_command", "say what happened in a break-glass"),
+    "request": Command(f"{_REQUESTS}.request_command", "Request approval for a release"),
+    "extend": Command(f"{_REQUESTS}.extend_command", "Extend a request's deadline"),
+    "cancel": Command(f"{_REQUESTS}.cancel_command", "Cancel your request"),
+    "remind": Command(f"{_REQUESTS}.remind_command", "Remind approvers who have not responded"),
+    "revoke": Command(f"{_REQUESTS}.revoke_command", "Request the revocation of a release"),
+    "break-glass": Command(f"{_REQUESTS}.break_glass_command", "Request a temporary emergency release"),
+    "hold": Command(f"{_REQUESTS}.hold_command", "Request a temporary hold on a release"),
+    "report": Command(f"{_REQUESTS}.report_command", "Submit the incident report for a break-glass release"),
 
-    "list": Command(f"{_DECISIONS}.list_command", "list releases; those that wait for you come first"),
-    "review": Command(f"{_DECISIONS}.review_command", "look at what you are asked to approve"),
-    "approve": Command(f"{_DECISIONS}.approve_command", "review a request, and sign your approval"),
-    "reject": Command(f"{_DECISIONS}.reject_command", "sign your no, or veto a break-glass"),
-    "show": Command(f"{_RELEASES}.show_command", "show how a release stands, and who is missing"),
-    "wait": Command(f"{_RELEASES}.wait_command", "wait until a release is decided"),
-    "fetch": Command(f"{_RELEASES}.fetch_command", "get a release's bundle, or a copy of the log"),
-    "submit": Command(f"{_RELEASES}.submit_command", "send what an air-gapped signer has signed"),
+    "list": Command(f"{_DECISIONS}.list_command", "List releases, starting with those awaiting your approval"),
+    "review": Command(f"{_DECISIONS}.review_command", "Review a request without signing it"),
+    "approve": Command(f"{_DECISIONS}.approve_command", "Review and approve a request"),
+    "reject": Command(f"{_DECISIONS}.reject_command", "Reject a request, or veto a break-glass release"),
+    "show": Command(f"{_RELEASES}.show_command", "Show a release's status and its missing approvals"),
+    "wait": Command(f"{_RELEASES}.wait_command", "Wait for the result of a request"),
+    "fetch": Command(f"{_RELEASES}.fetch_command", "Download a release's bundle, or export a copy of the log"),
+    "submit": Command(f"{_RELEASES}.submit_command", "Submit statements signed on an air-gapped computer"),
 
-    "join": Command(f"{_ORGANIZATION}.join_command", "join an organization by its invitation"),
-    "agent run": Command("signer_agent.service.run_command", "keep reading and cosigning the log"),
-    "policy show": Command(f"{_ORGANIZATION}.show_command", "show the policy in words"),
-    "policy check": Command(f"{_ORGANIZATION}.check_command", "say what a policy.toml would change"),
-    "policy edit": Command(f"{_ORGANIZATION}.edit_command", "propose a change of the policy"),
-    "policy sign": Command(f"{_ORGANIZATION}.sign_command", "read a proposed policy, and sign it"),
-    "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "change to a new key of yours"),
-    "key block": Command(f"{_ORGANIZATION}.block_command", "stop a lost or stolen key at once"),
+    "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),
+    "agent run": Command("signer_agent.service.run_command", "Verify and cosign the log continuously"),
+    "policy show": Command(f"{_ORGANIZATION}.show_command", "Describe the active policy"),
+    "policy check": Command(f"{_ORGANIZATION}.check_command", "Preview what a policy file would change"),
+    "policy edit": Command(f"{_ORGANIZATION}.edit_command", "Propose a policy change"),
+    "policy sign": Command(f"{_ORGANIZATION}.sign_command", "Review and sign a proposed policy"),
+    "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "Replace your signing key"),
+    "key block": Command(f"{_ORGANIZATION}.block_command", "Block a lost or stolen key"),
 
-    "try": Command(f"{_OPERATOR}.try_command", "play a whole release on this machine"),
+    "try": Command(f"{_OPERATOR}.try_command", "Run a demo release on this computer"),
     "doctor": Command(
-        "quorumseal.cli.doctor_command", "find out what is wrong with an agent or a coordinator", "healthy"
+        "quorumseal.cli.doctor_command", "Diagnose problems with an agent or a coordinator", "healthy"
     ),
-    "coordinator init": Command(f"{_OPERATOR}.init_command", "set up a coordinator, and invite the founders"),
-    "coordinator invite": Command(f"{_OPERATOR}.invite_command", "invite a newcomer or an auditor"),
-    "coordinator run": Command(f"{_OPERATOR}.run_command", "serve the organisation"),
-    "coordinator backup": Command(f"{_OPERATOR}.backup_command", "write a backup while it runs"),
-    "coordinator restore": Command(
-        f"{_OPERATOR}.restore_command", "restore from a backup, or from an agent's copy"
-    ),
-    "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "propose a new key for the log"),
+    "coordinator init": Command(f"{_OPERATOR}.init_command", "Create a coordinator and invite its signers"),
+    "coordinator invite": Command(f"{_OPERATOR}.invite_command", "Invite a new signer or an auditor"),
+    "coordinator run": Command(f"{_OPERATOR}.run_command", "Run the coordinator"),
+    "coordinator backup": Command(f"{_OPERATOR}.backup_command", "Back up the coordinator while it runs"),
+    "coordinator restore": Command(f"{_OPERATOR}.restore_command", "Restore from a backup or a log export"),
+    "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "Propose a new key for the log"),
 }
 # fmt: on
 
-_CORE_GROUPS: Final = {
-    "trust": "keep a trust file up to date",
-    "agent": "keep your agent running",
-    "policy": "show and change who may approve what",
-    "key": "replace or block a key",
-    "coordinator": "run the server",
-}
-
-# An add-on leaves with its directory and its entry here.  `scripts/without` shows that.
-ADD_ONS: Final[dict[str, AddOn]] = {
-    "release_key": AddOn(
-        commands={
-            "release-key create": Command("create_command", "set up a key for gpg and other tools"),
-            "release-key sign": Command("sign_command", "sign a release that its quorum approved"),
-            "release-key reshare": Command(
-                "threshold.reshare_command", "pass a key in shares on to other holders"
-            ),
-        },
-        groups={"release-key": "sign approved releases for other tools"},
-        agent_services=("threshold.service",),
-        coordinator_services=("service",),
-        parts={"copy verifier": "platform_signing.verification", "policy receipt checker": "policy_updates"},
-        directories_beside=("signatures",),
-    ),
-    "inspect": AddOn(
-        commands={"compare": Command("compare_command", "show what is new in an artifact", "compared")},
-        inspectors=("inspector",),
-        checks=("tests", "vulnerabilities", "provenance"),
-        diff_readers=("diff.worker",),
-    ),
-    "notifications": AddOn(coordinator_services=("service",)),
-    "dashboard": AddOn(
-        commands={"approval-page": Command("phone.page_command", "write the page on which phones approve")},
-        agent_services=("phone.page_integrity",),
-        coordinator_services=("service",),
-        parts={"passkey inviter": "phone.invitation"},
-    ),
-    "ci": AddOn(
-        coordinator_services=("oidc_admission",),
-        parts={"job asker": "as_job", "job checker": "job_review"},
-    ),
-    "images": AddOn(
-        coordinator_services=("service",),
-        image_readers=("lookup_worker",),
-        parts={"image verifier": "verification"},
-    ),
-    "timestamps": AddOn(
-        coordinator_services=("service",),
-        parts={"timestamp verifier": "verification"},
-        directories_beside=("timestamps",),
-    ),
-    "exports": AddOn(
-        commands={
-            "export policy": Command("policy_command", "let Kyverno, cosign or podman demand the same"),
-            "export approvals": Command(
-                "approvals_command", "write a bundle's approvals for cosign and openssl"
-            ),
-        },
-        groups={"export": "write files for other tools"},
-        coordinator_services=("service",),
-        directories_beside=("approvals",),
-    ),
-    "audit": AddOn(
-        commands={
-            "audit query": Command("query_command", "answer an auditor's question"),
-            "audit check": Command("check_command", "replay the log or a pack: was any rule bent?"),
-            "audit export": Command("export_command", "write an audit pack, or stream new entries"),
-        },
-        groups={"audit": "inspect the log"},
-    ),
-}
-
-
-def _modules(of: Callable[[AddOn], tuple[str, ...]]) -> tuple[str, ...]:
-    return tuple(
-        f"quorumseal_addons.{name}.{each}" for name, add_on in ADD_ONS.items() for each in of(add_on)
-    )
-
-
 COMMANDS: Final = _CORE_COMMANDS | {
-    words: Command(f"quorumseal_addons.{name}.{command.module}", command.help, command.claim)
-    for name, add_on in ADD_ONS.items()
-    for words, command in add_on.commands.items()
+    name: replace(command, module=f"quorumseal_addons.{package}.{command.module}")
+    for package, add_on in ADD_ONS.items()
+    for name, command in add_on.commands.items()
 }
-GROUPS: Final = _CORE_GROUPS | {word: says for on in ADD_ONS.values() for word, says in on.groups.items()}
-"""The first words of commands that have two."""
-INSPECTORS: Final = _modules(lambda on: on.inspectors)
-INSPECTED_CHECKS: Final = frozenset(check for on in ADD_ONS.values() for check in on.checks)
-DIFF_READERS: Final = _modules(lambda on: on.diff_readers)
-AGENT_SERVICES: Final = _modules(lambda on: on.agent_services)
-COORDINATOR_SERVICES: Final = _modules(lambda on: on.coordinator_services)
-COORDINATOR_TABLES: Final = tuple(sorted(name for name, on in ADD_ONS.items() if on.coordinator_services))
-"""In ``coordinator.toml``, an add-on's table has its name."""
-IMAGE_READERS: Final = _modules(lambda on: on.image_readers)
-PARTS: Final = {
-    part: f"quorumseal_addons.{name}.{module}"
-    for name, on in ADD_ONS.items()
-    for part, module in on.parts.items()
+GROUPS: Final = {
+    "trust": "Update a trust file",
+    "agent": "Run your agent continuously",
+    "policy": "View or change signers and approval rules",
+    "key": "Rotate or block a key",
+    "coordinator": "Set up and run the server",
+} | {name: summary for add_on in ADD_ONS.values() for name, summary in add_on.groups.items()}
+"""The summary of each command group. A group is the first word of commands that have two words."""
+
+HELP_SECTIONS: Final = {
+    "Get started": ("try", "join"),
+    "Request releases": ("request", "wait", "fetch", "remind", "extend", "cancel"),
+    "Review and approve": ("list", "show", "review", "approve", "reject", "compare", "submit"),
+    "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
+    "Verify and audit": ("verify", "trust", "audit"),
+    "Administer": ("policy", "key", "agent", "coordinator", "doctor"),
 }
-DIRECTORIES_BESIDE: Final = tuple(sorted(name for on in ADD_ONS.values() for name in on.directories_beside))
+"""The commands and groups under each heading of ``--help``. All others appear last, under "Integrate"."""
 
 
-def import_part(part: str) -> ModuleType:
-    if part not in PARTS:
-        raise UserFacingError("usage.install", f"No add-on has the {part}", "Install all of Quorumseal.")
-    return import_module(PARTS[part])
+def load_command(name: str) -> CommandModule[Any]:
+    """Import and return the module of a command, such as ``policy show``."""
+    return import_module(COMMANDS[name].module)

@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """What ``doctor`` finds in an agent's home or a coordinator's directory."""
 
-from quorumseal.cli.error_messages import explain_to_member
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Protocol
+
+from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
 from quorumseal.record.severity import Severity
@@ -15,6 +19,13 @@ class DiagnosticResult(Frozen):
     """A sentence without its full stop."""
     next_step: str = ""
     command: str = ""
+
+
+class DoctorChecks(Protocol):
+    """The interface of the modules that diagnose an agent and a coordinator."""
+
+    def examine(self, directory: Path, /) -> Iterable[DiagnosticResult]:
+        """Run the checks on an agent home directory or a data directory, and yield their results."""
 
 
 def fine(says: str) -> DiagnosticResult:

@@ -9,7 +9,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.diagnostics import DiagnosticResult, refused, wrong
+from quorumseal.cli.diagnostics import DiagnosticResult, DoctorChecks, refused, wrong
 from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain
@@ -95,7 +95,8 @@ def _find(options: Options) -> list[tuple[_Program, Path]]:
 def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     found: list[DiagnosticResult] = []
     try:
-        found.extend(import_module(program.module).examine(directory))  # keeps what came before an error
+        checks: DoctorChecks = import_module(program.module)
+        found.extend(checks.examine(directory))  # keeps what came before an error
     except QuorumsealError as failure:
         found.append(refused(failure))
     except ModuleNotFoundError as error:

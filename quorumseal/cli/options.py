@@ -3,8 +3,10 @@
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
+from itertools import pairwise
 from typing import Final
 
 from quorumseal.errors import FormatError
@@ -86,3 +88,11 @@ def add_diff_options(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--source", dest="repository", metavar="DIR|COMMIT", help="what this git repository lacks comes first"
     )
+
+
+def home_option(typed: Sequence[str]) -> str:
+    """Return the ``--home`` of a command line, as the next command needs it."""
+    words = [
+        part for word in typed for part in (word.split("=", 1) if word.startswith("--home=") else [word])
+    ]
+    return next((f" --home {shell_quote(home)}" for name, home in pairwise(words) if name == "--home"), "")

@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from quorumseal.cli.command_table import DIRECTORIES_BESIDE
+from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.kernel.statements import Approval, Rejection, Request
@@ -217,7 +217,7 @@ def fetch_certificate(listed: str, fingerprint: bytes) -> bytes | None:
 def _check_beside(path: str) -> str:
     """Only into the directories of add-ons: else a coordinator could write over a bundle, or an artifact."""
     add_on, _, name = path.partition("/")
-    require(add_on in DIRECTORIES_BESIDE, "coordinator.answer")
+    require(add_on in SIDECAR_DIRECTORIES, "coordinator.answer")
     return f"{add_on}/{check_artifact_name(name)}"
 
 

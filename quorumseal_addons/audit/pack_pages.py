@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The pages of a pack.  Another add-on draws them; without it, a pack has none."""
 
-from importlib import import_module
 from pathlib import Path
-from types import ModuleType
 
 from quorumseal.record.record import ReleaseRecord
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -14,9 +12,11 @@ from quorumseal_addons.audit.queries.summary import LIMITS, AuditSummary, find_g
 class PackPageWriter:
     """Writes them into one directory."""
 
-    def __init__(self, drawing: ModuleType, audit: AuditContext, directory: Path) -> None:
-        self._audit, self._directory, self._note = audit, directory, drawing.AuditNote
-        self._pages = drawing.PackPages(audit.state, audit.store)
+    def __init__(self, audit: AuditContext, directory: Path) -> None:
+        from quorumseal_addons.dashboard.static_export import AuditNote, PackPages
+
+        self._audit, self._directory, self._note = audit, directory, AuditNote
+        self._pages = PackPages(audit.state, audit.store)
         directory.mkdir()
 
     def add(self, record: ReleaseRecord) -> None:
@@ -48,7 +48,6 @@ class PackPageWriter:
 
 def find_drawn_pages(audit: AuditContext, directory: Path) -> PackPageWriter | None:
     try:
-        drawing = import_module("quorumseal_addons.dashboard.static_export")
+        return PackPageWriter(audit, directory)
     except ModuleNotFoundError:  # that add-on, or its library for templates
         return None
-    return PackPageWriter(drawing, audit, directory)

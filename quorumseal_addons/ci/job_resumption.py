@@ -12,7 +12,7 @@ from typing import Final
 
 from quorumseal.addon_api.host import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
-from quorumseal.cli.error_messages import explain_to_member
+from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType

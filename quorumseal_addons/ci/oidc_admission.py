@@ -14,7 +14,6 @@ import jwt
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.rpc import AdmittedJob
-from quorumseal.cli.deadlines import plan_times
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.documents import Subject, write_payload
 from quorumseal.kernel.policy import Action
@@ -28,6 +27,7 @@ from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.ceremony_state import EndReason, cases_of
 from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes, require_readable
 from quorumseal.rules.state import LogState
+from quorumseal.system.deadlines import plan_times
 from quorumseal.system.settings import reading_settings
 from quorumseal.wire.messages import at_most, read_object
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest as SentAsk

@@ -76,6 +76,10 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
             yield Finding(code="image", mark=Severity.FACT, says=says, quotes=quotes)
 
 
-if __name__ == "__main__":
+def main() -> None:
     asked = read_file(sys.stdin.buffer.read(), ImageQueries)
     sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(asked.images)))))
+
+
+if __name__ == "__main__":
+    main()

@@ -19,7 +19,7 @@ def is_passing(error: QuorumsealError) -> bool:
 def explain(error: QuorumsealError, option: str = "") -> UserFacingError:
     if isinstance(error, UserFacingError):
         return error
-    from quorumseal.cli.error_messages import explain_to_member
+    from quorumseal.error_messages import explain_to_member
 
     return explain_to_member(error, option)
 

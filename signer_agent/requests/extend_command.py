@@ -4,11 +4,12 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.deadlines import add_deadline_option, end_of
+from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Span
 from quorumseal.rules.notes import Extension
+from quorumseal.system.deadlines import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, subject_words

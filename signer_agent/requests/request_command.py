@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from quorumseal.addon_api.hooks import JOB_REQUESTER
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.finder import HashedFile
-from quorumseal.cli.command_table import import_part
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
@@ -157,7 +157,7 @@ def _ask_as_job(options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, "For anything else, a person asks.")
     files, artifacts = _name_artifacts(options)
     check_approvable(files, None)
-    import_part("job asker").ask_as_job(
+    JOB_REQUESTER.load().ask_as_job(
         options.release,
         artifacts,
         gather_evidence(options.evidence),

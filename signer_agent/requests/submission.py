@@ -4,7 +4,7 @@
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.cli.deadlines import add_deadline_option
+from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
 from quorumseal.frozen import replace

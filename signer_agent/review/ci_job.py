@@ -3,9 +3,8 @@
 
 from collections.abc import Mapping
 from datetime import datetime
-from importlib import import_module
 
-from quorumseal.cli.command_table import PARTS
+from quorumseal.addon_api.hooks import JOB_CHECKER
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
@@ -18,8 +17,9 @@ def review_job(
 ) -> tuple[Finding, UserFacingError | None]:
     """Return what to show; and why nobody approves here, unless the token has passed."""
     try:
-        check_job = import_module(PARTS["job checker"]).check_job
-        return check_job(request, evidence, settings, at=at), None
+        if not JOB_CHECKER.is_registered:
+            raise ModuleNotFoundError(JOB_CHECKER.name)
+        return JOB_CHECKER.load().check_job(request, evidence, settings, at=at), None
     except (LookupError, ImportError):
         reason = "This installation cannot check a job's token"
         failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")

@@ -3,21 +3,19 @@
 
 from typing import Final
 
-from quorumseal.cli.command_table import PARTS, import_part
+from quorumseal.addon_api.hooks import POLICY_RECEIPT_CHECKER
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.kernel.signers import Key
 from signer_agent.agent import Agent
 
 NEXT_STEP: Final = "Ask the coordinator's operator to run quorumseal doctor, which shows the cause."
-_PART: Final = "policy receipt checker"
 _WAIT_SECONDS: Final = 15.0
 
 
 def fetch_outdated_release_keys(agent: Agent) -> list[str]:
     """Return the fingerprints of release keys whose machines have not confirmed the active policy."""
-    if not agent.state.policy.release_keys or agent.is_air_gapped or _PART not in PARTS:
+    if not agent.state.policy.release_keys or agent.is_air_gapped or not POLICY_RECEIPT_CHECKER.is_registered:
         return []
-    keys: list[Key] = import_part(_PART).fetch_unconfirmed_keys(
+    keys = POLICY_RECEIPT_CHECKER.load().fetch_unconfirmed_keys(
         agent.link.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS
     )
     return [fingerprint(key) for key in keys]

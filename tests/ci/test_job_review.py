@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.cli.command_table import INSPECTORS
+from quorumseal.addon_registry import INSPECTORS
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.statements import Request
@@ -257,7 +257,7 @@ def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch:
 def test_nobody_approves_without_the_add_on(
     acme: Acme, monkeypatch: pytest.MonkeyPatch, parts: dict[str, str]
 ) -> None:
-    monkeypatch.setattr("signer_agent.review.ci_job.PARTS", parts)
+    monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", parts)
     acme.ask()
     acme.check_nobody_approves("cannot check a job's token")
 

@@ -11,7 +11,8 @@ from typing import IO
 
 import pytest
 
-from quorumseal.cli.command_table import COMMANDS, Command
+from quorumseal.addon_registry import Command
+from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
 from tests.harness.table_tests import for_each_row
@@ -55,7 +56,7 @@ def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path
     ran = run(tmp_path, *name.split(), "--help")
     assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
     error = run(tmp_path, *name.split(), "--json", "--nonsense").json
-    assert (error[COMMANDS[name].claim], error["code"]) == (False, "usage.arguments")
+    assert (error[COMMANDS[name].success_field], error["code"]) == (False, "usage.arguments")
 
 
 def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:

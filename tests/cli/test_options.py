@@ -2,13 +2,12 @@
 """Each command's ``Options`` class, which mypy trusts, must describe what its parser really produces."""
 
 from argparse import Action, ArgumentParser, _AppendAction
-from importlib import import_module
 from types import GenericAlias
 from typing import Any, get_type_hints
 
 import pytest
 
-from quorumseal.cli.command_table import COMMANDS
+from quorumseal.cli.command_table import COMMANDS, load_command
 
 
 def parsed_type(action: Action) -> Any:
@@ -22,7 +21,7 @@ def parsed_type(action: Action) -> Any:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_annotations_of_a_command_match_its_parser(name: str) -> None:
-    command, parser = import_module(COMMANDS[name].module), ArgumentParser(add_help=False)
+    command, parser = load_command(name), ArgumentParser(add_help=False)
     command.add_arguments(parser)
     annotations = get_type_hints(command.Options)
     destinations = {action.dest for action in parser._actions} | {*parser._defaults, "json", "typed"}

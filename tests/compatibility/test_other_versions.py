@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.cli.error_messages import explain_to_member
 from quorumseal.cli.main import main
+from quorumseal.error_messages import explain_to_member
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
 from tests.compatibility.frozen import FROZEN, soon_after, thaw

@@ -24,7 +24,7 @@ _SET_CHILD_SUBREAPER: Final = 36
 _MAX_ORDER_BYTES: Final = 1 << 20
 _READ_AT_START: Final = ("PYTHON", "LD_", "LC_", "LANG", "TZ", "GRPC")
 _IMPORTED_LATE: Final = (
-    *("quorumseal.cli.main", "quorumseal.cli.error_messages", "quorumseal.consumer.verification"),
+    *("quorumseal.cli.main", "quorumseal.error_messages", "quorumseal.consumer.verification"),
     *("quorumseal.wire.grpc_client", "signer_agent.review.inspection", "coordinator.server.coordinator"),
     *("sqlalchemy.dialects.sqlite", "sqlalchemy.dialects.postgresql"),
 )

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from coordinator.server.settings import in_directory, read_settings
-from quorumseal.cli.command_table import COORDINATOR_TABLES
+from quorumseal.addon_registry import COORDINATOR_TABLES
 from quorumseal.errors import QuorumsealError
 from quorumseal.system.settings import require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings

@@ -112,5 +112,5 @@ def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch:
     monkeypatch.delattr(quorumseal_addons.timestamps, "tokens")
     monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.rfc3161", None)
     assert here.answer(line) == (2, "usage.install")
-    monkeypatch.setattr("quorumseal.cli.command_table.PARTS", {})
+    monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", {})
     assert here.answer(line) == (2, "usage.install")

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import quorumseal
-from quorumseal.cli.error_messages import EXPLANATIONS, explain_to_member
+from quorumseal.error_messages import EXPLANATIONS, explain_to_member
 from quorumseal.errors import ExitCode, Fact, QuorumsealError, exit_code_of
 from quorumseal.wire.errors import (
     MAX_ERROR_BYTES,

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
-from quorumseal.cli.command_table import ADD_ONS
+from quorumseal.addon_registry import ADD_ONS
 from quorumseal.frozen import Frozen
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorumseal.addon_api.host import AgentHost, open_host
 from quorumseal.addon_api.proposals import propose
-from quorumseal.cli.error_messages import home_option
+from quorumseal.cli.options import home_option
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace

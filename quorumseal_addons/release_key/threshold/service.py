@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from quorumseal.addon_api.host import AgentHost
-from quorumseal.cli.error_messages import explain_to_member
+from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen

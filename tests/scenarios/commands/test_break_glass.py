@@ -30,7 +30,10 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 
     skip_time(team, PAST_THE_WINDOW)
 
-    assert "as a break-glass release, and its bundle is published" in team.run("alice", "wait widget@1.1", ends=6).text
+    assert (
+        "as a break-glass release, and its bundle is published"
+        in team.run("alice", "wait widget@1.1", ends=6).text
+    )
     assert "rejected by carol" in team.run("alice", "fetch widget@1.0", ends=3).text
     team.publish("widget@1.1")
     refused, allowed = team.verify("1.1"), team.verify("1.1", "--allow-break-glass --json")

@@ -5,7 +5,6 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from quorumseal.cli.deadlines import plan_times
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -14,6 +13,7 @@ from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.statements import read_statement
+from quorumseal.system.deadlines import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import ASKERS, QUORUM

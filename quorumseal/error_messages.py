@@ -5,14 +5,11 @@ A coordinator sends only a code and facts.  The words are always those of the ma
 """
 
 import re
-from collections.abc import Sequence
-from itertools import pairwise
 from typing import Final
 
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
 from quorumseal.governance.errors import PolicyError
 from quorumseal.terminal.error_screen import fact_text, fill_row
-from quorumseal.terminal.untrusted_text import shell_quote
 
 _SHOW: Final = ("See how it stands:", "show {release}")
 _LIST: Final = ("See what is open:", "list")
@@ -332,11 +329,3 @@ def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingErr
 
 def _number_or_text(name: str, fact: Fact) -> str:
     return f"{fact:,}" if isinstance(fact, int) else fact_text(name, fact)
-
-
-def home_option(typed: Sequence[str]) -> str:
-    """Return the ``--home`` of a command line, as the next command needs it."""
-    words = [
-        part for word in typed for part in (word.split("=", 1) if word.startswith("--home=") else [word])
-    ]
-    return next((f" --home {shell_quote(home)}" for name, home in pairwise(words) if name == "--home"), "")

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import quorumseal
 from quorumseal.cli.command_table import COMMANDS
-from quorumseal.cli.error_messages import EXPLANATIONS, explain_to_member, home_option
+from quorumseal.cli.options import home_option
+from quorumseal.error_messages import EXPLANATIONS, explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.ceremony_state import EndReason
 from tests.harness.table_tests import for_each_row
@@ -17,7 +18,8 @@ UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
 
 def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() -> None:
     kernel = (
-        PACKAGE / "kernel" / f"{name}.py" for name in ("ledger", "commit", "ceremony", "tally", "roots")
+        PACKAGE / "kernel" / f"{name}.py"
+        for name in ("witness_state", "commit", "ceremony", "tally", "root_chain")
     )
     nodes = (
         node

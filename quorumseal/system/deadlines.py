@@ -1,24 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """From ``3bd`` to the instants that a request signs."""
 
-from argparse import ArgumentParser, ArgumentTypeError
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 
-from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
-from quorumseal.rules.calendar import Span, add_span, read_span
+from quorumseal.rules.calendar import Span, add_span
 from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policy_settings import PolicySettings
 
 MIN_ROOM: Final = timedelta(days=7)
 """For each extension, and once more for a witness to come: after the expiry, none helps."""
-
-
-def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
-    about += ", such as 12h, 2d or 3bd (business days)"
-    parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 
 def end_of(span: Span, start: datetime, settings: PolicySettings | Unreadable) -> datetime:
@@ -54,10 +48,3 @@ def _load_zone(name: str) -> tzinfo:
     except (LookupError, ValueError, OSError):
         reason = f"This machine does not know the time zone {name}"
         raise UserFacingError("usage.zone", reason, "Install tzdata, or say --deadline 3d.") from None
-
-
-def _read_span(text: str) -> Span:
-    try:
-        return read_span(text)
-    except FormatError as error:
-        raise ArgumentTypeError(str(error.facts["detail"])) from None

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Hooks, which are functions that the core calls in an add-on's module.
+
+Each hook consists of a protocol, which describes the module, and a ``Hook`` constant, which imports the
+module on first use. An add-on implements a hook by listing the hook's name in its entry in
+``quorumseal.addon_registry``.
+
+The types in the signatures are imported only for the type checker. Importing them at run time would slow
+down ``quorumseal verify``, and would require libraries that a consumer does not install.
+"""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar, cast
+
+from quorumseal.addon_registry import HOOK_MODULES
+from quorumseal.errors import UserFacingError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+    from datetime import datetime
+    from pathlib import Path
+
+    from quorumseal.consumer.trust_context import TrustContext
+    from quorumseal.consumer.verification import VerificationResult, VerifyOptions
+    from quorumseal.kernel.documents import Subject
+    from quorumseal.kernel.signers import Key
+    from quorumseal.kernel.statements import Request
+    from quorumseal.record.findings import Finding
+    from quorumseal.rules.policy_settings import PolicySettings
+    from quorumseal.rules.state import LogState
+    from quorumseal.terminal.screen import Progress
+    from quorumseal.wire.invitations import Invitation
+
+_Module = TypeVar("_Module")
+
+
+class Hook(Generic[_Module]):
+    """A typed reference to the add-on module that is registered under a name."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    @property
+    def is_registered(self) -> bool:
+        """Whether an add-on implements this hook."""
+        return self.name in HOOK_MODULES
+
+    def load(self) -> _Module:
+        """Import and return the module, or raise ``usage.install`` if no add-on implements this hook."""
+        if not self.is_registered:
+            reason = f"No installed add-on provides the {self.name}"
+            raise UserFacingError("usage.install", reason, "Reinstall Quorumseal with all of its add-ons.")
+        return cast("_Module", import_module(HOOK_MODULES[self.name]))
+
+
+class PlatformSignatureVerifier(Protocol):
+    """Implements ``quorumseal verify --platform-signed``."""
+
+    def judge_copies(
+        self,
+        paths: Sequence[str],
+        named: Sequence[str],
+        context: TrustContext,
+        options: VerifyOptions,
+        progress: Progress,
+        /,
+    ) -> VerificationResult:
+        """Verify platform-signed files against an approved release, skipping the files in ``named``."""
+
+
+class ImageVerifier(Protocol):
+    """Implements ``quorumseal verify --image``."""
+
+    def judge_image(
+        self, address: str, context: TrustContext, options: VerifyOptions, /
+    ) -> VerificationResult:
+        """Verify that a container image belongs to an approved release, or raise an error."""
+
+
+class TimestampVerifier(Protocol):
+    """Implements ``quorumseal verify --require-timestamp``."""
+
+    def open_timestamp(self, verified: VerificationResult, root_file: str, /) -> datetime:
+        """Verify a release's timestamp against an authority's root certificate, and return its time."""
+
+
+class PolicyReceiptChecker(Protocol):
+    """Checks that the computers that hold release keys have received the active policy."""
+
+    def fetch_unconfirmed_keys(
+        self, call_add_on: Callable[[str, bytes], bytes], state: LogState, /, *, wait_seconds: float
+    ) -> list[Key]:
+        """Return the release keys for which the coordinator has no receipt of the active policy."""
+
+
+class PasskeyInviter(Protocol):
+    """Implements ``quorumseal coordinator invite --phone``."""
+
+    def read_page(self, settings_file: Path, /) -> str:
+        """Return the origin of the approval page that the coordinator's settings specify."""
+
+    def show_invitation(self, invitation: Invitation, page: str, /, *, as_json: bool) -> None:
+        """Print the link that the invited person opens on their phone."""
+
+
+class JobRequester(Protocol):
+    """Implements ``quorumseal request --as-job`` and ``--print-audience``."""
+
+    def ask_as_job(
+        self,
+        release: tuple[str, str],
+        artifacts: tuple[Subject, ...],
+        evidence: Mapping[str, bytes],
+        /,
+        *,
+        download: str | None,
+        address: str | None,
+        as_json: bool,
+    ) -> None:
+        """Send a CI job's request to the coordinator at ``address``, or print the audience if that is None."""
+
+
+class JobChecker(Protocol):
+    """Lets an approver's agent verify that a request came from a CI job."""
+
+    def check_job(
+        self, request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, /, *, at: datetime
+    ) -> Finding:
+        """Verify the job's OIDC token and return a finding that says what it proves, or raise an error."""
+
+
+PLATFORM_SIGNATURE_VERIFIER: Final = Hook[PlatformSignatureVerifier]("platform signature verifier")
+IMAGE_VERIFIER: Final = Hook[ImageVerifier]("image verifier")
+TIMESTAMP_VERIFIER: Final = Hook[TimestampVerifier]("timestamp verifier")
+POLICY_RECEIPT_CHECKER: Final = Hook[PolicyReceiptChecker]("policy receipt checker")
+PASSKEY_INVITER: Final = Hook[PasskeyInviter]("passkey inviter")
+JOB_REQUESTER: Final = Hook[JobRequester]("job requester")
+JOB_CHECKER: Final = Hook[JobChecker]("job checker")
