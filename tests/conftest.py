@@ -14,6 +14,7 @@ from tests.harness.process_org import ProcessOrg, gather
 from tests.harness.vault import VaultServer, running_vault
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
+MAX_ID_LENGTH = 60
 PURE = ("kernel", "proofs", "rules", "record", "governance")
 """``scripts/check`` runs the tests of each under coverage, so ``.ci/run`` need not run them again."""
 
@@ -81,6 +82,15 @@ def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VaultServer]:
     """A real one; programs find it by ``vault.environment``."""
     with running_vault(tmp_path_factory.mktemp("vault")) as running:
         yield running
+
+
+def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
+    """Keep bytes and long texts out of test IDs.
+
+    An ID must fit into an environment variable, and must be the same in every worker process, whereas
+    generated archives contain timestamps.
+    """
+    return argname if isinstance(val, bytes) or (isinstance(val, str) and len(val) > MAX_ID_LENGTH) else None
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

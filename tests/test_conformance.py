@@ -16,7 +16,6 @@ from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.witness_state import WitnessState, append, open_ledger
-from tests.harness.table_tests import for_each_row
 
 PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"
@@ -57,7 +56,7 @@ def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.slow
-@for_each_row("directory", CASES, ids=lambda directory: directory.name)
+@pytest.mark.parametrize("directory", CASES, ids=lambda directory: directory.name)
 def test_the_command_passes_each_case(
     directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -67,7 +66,7 @@ def test_the_command_passes_each_case(
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
 
 
-@for_each_row("directory", LOGS, ids=lambda directory: directory.name)
+@pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
 def test_the_kernel_witnesses_each_log_as_it_should(directory: Path) -> None:
     log, lines = read_log(directory), (directory / "entries.jsonl").read_bytes().splitlines()
     expected = {verdict: log[verdict] for verdict in ("accepted", "refused") if verdict in log}
@@ -103,8 +102,8 @@ def test_the_files_are_what_the_tables_give_and_fit_any_checkout(tmp_path: Path)
 
 
 @pytest.mark.slow
-@for_each_row(
-    "exit_code, printed, fault",
+@pytest.mark.parametrize(
+    ("exit_code", "printed", "fault"),
     [
         (3, '{"verified": false, "code": "quorum.short", "more": 1}', None),
         (0, '{"verified": true, "product": "widget", "version": "1.0", "provisional": false}', "got 0"),

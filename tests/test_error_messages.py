@@ -4,13 +4,14 @@
 import ast
 from pathlib import Path
 
+import pytest
+
 import quorumseal
 from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.options import home_option
 from quorumseal.error_messages import EXPLANATIONS, explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.ceremony_state import EndReason
-from tests.harness.table_tests import for_each_row
 
 PACKAGE = Path(quorumseal.__file__).parent
 UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
@@ -44,8 +45,8 @@ def test_each_next_command_exists() -> None:
     ] == []
 
 
-@for_each_row(
-    "release, shown",
+@pytest.mark.parametrize(
+    ("release", "shown"),
     [
         ("widget@1.0", "widget@1.0"),
         *((each, "PRODUCT@VERSION") for each in ("--yes", "a;b", "a\n", 7, ("a",))),

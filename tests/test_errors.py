@@ -16,7 +16,6 @@ from quorumseal.errors import (
     quoted,
     require,
 )
-from tests.harness.table_tests import for_each_row
 
 
 def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
@@ -27,7 +26,7 @@ def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
     assert error.value.facts == {"found": 1, "code": "a fact may have any name"}
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("kind", "code"),
     [
         (FormatError, "format.malformed"),

@@ -14,15 +14,14 @@ from quorumseal.artifacts.downloads import check_address, download_artifacts
 from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import GOOD, subject
-from tests.harness.table_tests import for_each_row
 from tests.harness.web import page, serving
 
 OWN = ("https://mirror.acme.example/widget", "http://localhost:8000/", "http://plain.acme.example")
 OK = b"HTTP/1.1 200 OK\r\n\r\n"
 
 
-@for_each_row(
-    "url, address",
+@pytest.mark.parametrize(
+    ("url", "address"),
     [
         ("https://elsewhere.example/a", "93.184.216.34"),
         ("https://mirror.acme.example/widget/a", "10.0.0.1"),
@@ -33,8 +32,8 @@ def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, addr
     check_address(url, address, prefixes=OWN)
 
 
-@for_each_row(
-    "url, address",
+@pytest.mark.parametrize(
+    ("url", "address"),
     [
         ("http://elsewhere.example/a", None),
         ("http://plain.acme.example/a", "10.0.0.1"),
@@ -103,8 +102,8 @@ def slowly(piece: bytes, count: int) -> Iterator[bytes]:
         yield piece
 
 
-@for_each_row(
-    "pieces, why",
+@pytest.mark.parametrize(
+    ("pieces", "why"),
     [(chain([OK], slowly(b"x", 10_000)), "in time"), (chain([OK], repeat(bytes(9999))), "more than")],
 )
 def test_a_download_is_bounded_in_time_and_size(

@@ -11,7 +11,6 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import START, request, subject
 from tests.harness.in_memory_org import POLICY
-from tests.harness.table_tests import for_each_row
 
 ASKED = request("rita", POLICY, START, artifacts=(subject("linux/tool", b"1"), subject("\u00fc.txt", b"2")))
 FILES = {
@@ -34,8 +33,8 @@ def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         Path(name).write_bytes(content)
 
 
-@for_each_row(
-    "named, usual, found",
+@pytest.mark.parametrize(
+    ("named", "usual", "found"),
     [
         ("dist", "", [("linux/tool", True), ("\u00fc.txt", True)]),
         ("", "old dist", [("linux/tool", False), ("\u00fc.txt", True)]),
@@ -53,15 +52,15 @@ def test_a_file_is_what_it_is_called_and_named_ones_come_first(
     assert [(file.artifact.name, file.matches) for file in hashed] == found
 
 
-@for_each_row("named, code", [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])
+@pytest.mark.parametrize(("named", "code"), [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])
 def test_a_named_file_that_is_none_of_them_is_refused(named: str, code: str) -> None:
     with pytest.raises(QuorumsealError) as refused:
         find_artifacts(ASKED, [named], ["dist"], no_progress)
     assert refused.value.code == code
 
 
-@for_each_row(
-    "data, is_one",
+@pytest.mark.parametrize(
+    ("data", "is_one"),
     [
         (b' {"LAYERS": [{"Digest": "x"}], "layers": []} trailing \xff', True),
         (b'{"config": {"digest": "x"}}', True),

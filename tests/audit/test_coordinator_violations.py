@@ -17,7 +17,6 @@ from tests.audit.harness import AuditHarness, ask, check
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
 from tests.harness.keys import secret
-from tests.harness.table_tests import for_each_row
 
 
 def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
@@ -163,7 +162,7 @@ def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded(
 
 
 @pytest.mark.slow
-@for_each_row("attack, codes, words", ATTACKS, ids=lambda row: row[2])
+@pytest.mark.parametrize(("attack", "codes", "words"), ATTACKS, ids=[row[2] for row in ATTACKS])
 def test_each_breach_of_the_coordinator_is_named(
     attack: Callable[[AuditHarness], object], codes: str, words: str
 ) -> None:
@@ -225,7 +224,7 @@ def act_at_random(org: AuditHarness, random: Random) -> None:
 
 
 @pytest.mark.slow
-@for_each_row("seed", range(8))
+@pytest.mark.parametrize("seed", range(8))
 def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_long_it_is_away(
     seed: int,
 ) -> None:

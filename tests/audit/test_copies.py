@@ -28,7 +28,6 @@ from tests.audit.harness import AuditHarness, ask, check, hand_over, run
 from tests.harness.documents import GOOD, HOUR, need, rejection, sign
 from tests.harness.in_memory_org import ROLES, ROOT, witnessed_log
 from tests.harness.keys import secret
-from tests.harness.table_tests import for_each_row
 
 
 def released(*versions: str) -> AuditHarness:
@@ -141,8 +140,8 @@ def change_reason(pack: Path) -> None:
 
 
 @pytest.mark.slow
-@for_each_row(
-    "doctor, defect",
+@pytest.mark.parametrize(
+    ("doctor", "defect"),
     [
         (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not say"),
         (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not say"),
@@ -160,7 +159,6 @@ def change_reason(pack: Path) -> None:
         (link_summary, "summary.json is missing"),
         (change_reason, "log.transfer does not say"),
     ],
-    ids=lambda row: row[1],
 )
 def test_a_doctored_pack_fails_even_with_checksums_that_fit(
     doctor: Callable[[Path], object], defect: str
@@ -183,8 +181,8 @@ def test_a_doctored_pack_fails_even_with_checksums_that_fit(
 
 
 @pytest.mark.slow
-@for_each_row(
-    "ours, theirs", [("1.0 2.0", "1.0 3.0"), ("1.0 2.0 4.0", "1.0 3.0"), ("1.0 2.0", "1.0 3.0 4.0")]
+@pytest.mark.parametrize(
+    ("ours", "theirs"), [("1.0 2.0", "1.0 3.0"), ("1.0 2.0 4.0", "1.0 3.0"), ("1.0 2.0", "1.0 3.0 4.0")]
 )
 def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> None:
     hand_over(released(*theirs.split()), "theirs")

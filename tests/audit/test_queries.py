@@ -17,7 +17,6 @@ from tests.harness.documents import DAY, revoked_keys, signer
 from tests.harness.in_memory_org import POLICY, witnessed_log
 from tests.harness.keys import key
 from tests.harness.org_with_findings import SCRIPT
-from tests.harness.table_tests import for_each_row
 
 
 @pytest.fixture(scope="module")
@@ -140,7 +139,7 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
 
 
 @pytest.mark.slow
-@for_each_row("who", ["dan", key("dan").id, fingerprint(key("dan"))])
+@pytest.mark.parametrize("who", ["dan", key("dan").id, fingerprint(key("dan"))])
 def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
     rows = ask(quarter, f"signed {who}")
     assert [(row["release"], row["needed"], row["mark"]) for row in rows] == [
@@ -207,7 +206,7 @@ def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
 
 
 @pytest.mark.slow
-@for_each_row("question", [*QUESTIONS, "signed alice", "sample x"])
+@pytest.mark.parametrize("question", [*QUESTIONS, "signed alice", "sample x"])
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
@@ -219,7 +218,9 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
 
 
 @pytest.mark.slow
-@for_each_row("text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"])
+@pytest.mark.parametrize(
+    "text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"]
+)
 def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
     (org := AuditHarness()).release(action="break-glass", notes=org.because(text))
     table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
@@ -231,7 +232,7 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
     assert screen.replace("\n", "").isprintable()
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "line",
     [
         "query signed --log {copy}",

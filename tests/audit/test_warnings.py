@@ -15,7 +15,6 @@ from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, 
 from tests.harness.documents import DAY, approval, need, rule, signer
 from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT
-from tests.harness.table_tests import for_each_row
 
 WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
 NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
@@ -36,8 +35,8 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
     return org
 
 
-@for_each_row(
-    "alices, carols, expected",
+@pytest.mark.parametrize(
+    ("alices", "carols", "expected"),
     [
         ([SCRIPT], [SCRIPT], []),
         ([BUILT], [], []),
@@ -134,7 +133,7 @@ def test_an_approval_before_the_period_counts_where_its_release_was_approved() -
     assert explained(org, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text", ["x\ncarol: I agree", "x\n» │ carol: I agree", "\x1b[2J\u202e\n✓ All clear", "long\n" * 35]
 )
 def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -32,7 +32,6 @@ from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, error_of, now
 from tests.harness.in_memory_org import ROLES, SETTINGS, founding
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
-from tests.harness.table_tests import for_each_row
 
 REPORT = b"<testsuite/>"
 ASK = JobRequestParams(
@@ -109,8 +108,8 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
     assert [ceremony_state.ending for ceremony_state in entrance.cases()] == ["rejected", None]
 
 
-@for_each_row(
-    "claims, sent, cause",
+@pytest.mark.parametrize(
+    ("claims", "sent", "cause"),
     [
         ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
         ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),

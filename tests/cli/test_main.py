@@ -15,7 +15,6 @@ from quorumseal.addon_registry import Command
 from quorumseal.cli.command_table import COMMANDS
 from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
-from tests.harness.table_tests import for_each_row
 
 
 def start(
@@ -28,8 +27,8 @@ def start(
     )
 
 
-@for_each_row(
-    "line, exit_code, says",
+@pytest.mark.parametrize(
+    ("line", "exit_code", "says"),
     [
         ("", 2, "keep a trust file up to date"),
         ("--help", 0, "keep a trust file up to date"),
@@ -51,7 +50,7 @@ def test_words_that_do_no_work_say_what_would(tmp_path: Path, line: str, exit_co
     assert (ran.exit, says in ran.text) == (exit_code, True)
 
 
-@for_each_row("name", COMMANDS)
+@pytest.mark.parametrize("name", COMMANDS)
 def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path: Path, name: str) -> None:
     ran = run(tmp_path, *name.split(), "--help")
     assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
@@ -66,7 +65,7 @@ def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> N
     assert "Do not use -w" in run(tmp_path, "verify", "--trust", "trust.json", "--", "-w").err
 
 
-@for_each_row("name", ["--renamed", "--trust=x", "--help", "--"])
+@pytest.mark.parametrize("name", ["--renamed", "--trust=x", "--help", "--"])
 def test_the_name_of_a_file_never_passes_for_an_option(tmp_path: Path, name: str) -> None:
     (tmp_path / name).touch()
     ran = run(tmp_path, "verify", name)

@@ -11,7 +11,6 @@ from tests.harness.consumer_dir import BUNDLE, ConsumerDir, run
 from tests.harness.documents import PolicyFixture
 from tests.harness.example_org import FIRST, FOUNDERS, ROOT, ExampleOrg
 from tests.harness.process_org import CommandResult
-from tests.harness.table_tests import for_each_row
 
 MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
 LINE = f"widget.tar.gz --bundle {BUNDLE} --status status.json"
@@ -54,7 +53,9 @@ def test_a_status_of_another_organization_is_refused_whatever_it_calls_itself(do
     check_refused(downloads.verify(LINE), 3, "root.not_pinned", "status.json")
 
 
-@for_each_row("year, code", [("0001", "clock.behind"), ("1970", "clock.behind"), ("9999", "status.stale")])
+@pytest.mark.parametrize(
+    ("year", "code"), [("0001", "clock.behind"), ("1970", "clock.behind"), ("9999", "status.stale")]
+)
 def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, code: str) -> None:
     downloads.put("status.json", downloads.acme.status())
     downloads.trust(status_required=True)
@@ -70,7 +71,7 @@ def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, c
     check_refused(ran, 7, code, f"says 1 Jan {int(year)}")
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "time",
     ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
 )

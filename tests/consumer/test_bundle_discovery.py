@@ -8,7 +8,6 @@ import pytest
 from quorumseal.consumer import bundle_discovery
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import GOOD, subject
-from tests.harness.table_tests import for_each_row
 
 
 def test_without_a_bundle_beside_it_one_must_be_named(downloads: ConsumerDir) -> None:
@@ -35,7 +34,7 @@ def test_of_several_bundles_hash_product_and_version_choose(downloads: ConsumerD
     assert downloads.answer("widget.tar.gz --version 2.0") == (3, "bundle.missing")
 
 
-@for_each_row("name", ["widget.zip", 'a "quoted" näme'])
+@pytest.mark.parametrize("name", ["widget.zip", 'a "quoted" näme'])
 def test_a_changed_file_finds_its_bundle_by_its_name(downloads: ConsumerDir, name: str) -> None:
     downloads.put("other.quorumseal.json", downloads.acme.release(artifacts=(subject(f"dist/{name}", b"x"),)))
     downloads.put(name, b"changed")
@@ -86,8 +85,8 @@ def test_beyond_a_limit_the_bundle_must_be_named(
     assert downloads.answer(f"widget.tar.gz --bundle {BUNDLE}") == (0, None)
 
 
-@for_each_row(
-    "name, is_honest",
+@pytest.mark.parametrize(
+    ("name", "is_honest"),
     [
         ("widget@1.0 (1).quorumseal.json", True),
         ("widget%401.0.quorumseal.json", True),

@@ -13,7 +13,6 @@ from quorumseal.kernel.status import VerifiedStatus, open_status
 from quorumseal.kernel.trust import TrustFile
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import GOOD, subject
-from tests.harness.table_tests import for_each_row
 
 
 def write_list(downloads: ConsumerDir, *entries: dict[str, str], name: str = "list.json") -> str:
@@ -36,7 +35,7 @@ def release_parts(downloads: ConsumerDir, count: int) -> list[dict[str, str]]:
     return [{"path": name} for name in names]
 
 
-@for_each_row("bundle", [{}, {"signature": "gadget@2.0.quorumseal.json"}])
+@pytest.mark.parametrize("bundle", [{}, {"signature": "gadget@2.0.quorumseal.json"}])
 def test_a_wrong_file_condemns_no_other(downloads: ConsumerDir, bundle: dict[str, str]) -> None:
     parts = [part | bundle for part in release_parts(downloads, 4)]
     downloads.put("part-2", b"part-1")
@@ -81,7 +80,7 @@ def test_each_status_is_opened_once(downloads: ConsumerDir, monkeypatch: pytest.
     assert opened == [kept, beside]
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "entries",
     [
         [],

@@ -9,7 +9,6 @@ import pytest
 
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import GOOD, subject
-from tests.harness.table_tests import for_each_row
 
 
 @pytest.fixture
@@ -21,7 +20,7 @@ def with_directory(downloads: ConsumerDir) -> ConsumerDir:
     return downloads
 
 
-@for_each_row("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
+@pytest.mark.parametrize("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
 def test_a_directory_is_all_files_below_it_and_its_bundle_lies_beside_it(
     with_directory: ConsumerDir, path: str
 ) -> None:
@@ -52,7 +51,7 @@ def test_a_script_in_the_directory_is_not_skipped_for_being_the_bundle_too(
     assert with_directory.answer(f"dist --bundle {BUNDLE}") == (3, "artifact.other")
 
 
-@for_each_row("target", ["widget.tar.gz", "docs", "nowhere"])
+@pytest.mark.parametrize("target", ["widget.tar.gz", "docs", "nowhere"])
 def test_a_link_in_a_directory_is_never_followed_or_skipped(with_directory: ConsumerDir, target: str) -> None:
     link = with_directory.directory / "dist/link"
     link.unlink(missing_ok=True)
@@ -76,7 +75,7 @@ def test_a_link_that_the_consumer_names_is_not_followed(with_directory: Consumer
         assert with_directory.answer(target + end) == (2, "usage.file")
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "line",
     [
         "odd/pipe",
@@ -117,7 +116,7 @@ def test_no_path_is_never_verified(downloads: ConsumerDir) -> None:
     assert downloads.answer("") == (2, "usage.arguments")
 
 
-@for_each_row("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
+@pytest.mark.parametrize("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
 def test_a_hostile_name_draws_nothing_of_its_own(with_directory: ConsumerDir, name: str) -> None:
     in_directory, beside = with_directory.put(f"dist/{name}", b"evil"), with_directory.put(name, GOOD)
     refused = with_directory.verify("dist")

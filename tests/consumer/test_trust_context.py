@@ -4,10 +4,11 @@
 import os
 from datetime import datetime
 
+import pytest
+
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.example_org import ExampleOrg
-from tests.harness.table_tests import for_each_row
 from tests.harness.web import page, serving
 
 REVOKED, MISSING, STALE = (4, "release.revoked"), (7, "status.missing"), (7, "status.stale")
@@ -25,7 +26,7 @@ def test_a_status_beside_counts_unless_another_is_named(downloads: ConsumerDir) 
     assert downloads.answer("widget.tar.gz --status earlier.json") == (0, None)
 
 
-@for_each_row("options", ["", "--status status.json", "--offline"])
+@pytest.mark.parametrize("options", ["", "--status status.json", "--offline"])
 def test_no_older_status_hides_the_kept_one(downloads: ConsumerDir, options: str) -> None:
     if not options:
         downloads.put("status.json", downloads.acme.status())

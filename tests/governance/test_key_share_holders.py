@@ -3,6 +3,8 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.key_share_holders import agents_of, confirmation_text
@@ -17,7 +19,6 @@ from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
 from tests.harness.documents import names
 from tests.harness.keys import key, secret
-from tests.harness.table_tests import for_each_row
 
 LISTED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
@@ -93,8 +94,8 @@ def test_people_hear_how_few_could_sign() -> None:
     assert "2 holders could sign what takes 3 people to approve" in review.warnings
 
 
-@for_each_row(
-    "holding, needed, remove, said",
+@pytest.mark.parametrize(
+    ("holding", "needed", "remove", "said"),
     [
         ("alice carol ci", 2, "", "a share goes to a new agent of ci', weakens=True"),
         ("alice carol rita", 2, "rita", "2 of the agents of alice and carol sign"),

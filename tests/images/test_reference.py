@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people write after ``docker pull``."""
 
+import pytest
+
 from quorumseal_addons.images.reference import read_reference
 from tests.harness.database_org import refuses
-from tests.harness.table_tests import for_each_row
 
 DIGEST = "sha256:" + "a" * 64
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("text", "host", "repository", "wanted"),
     [
         ("alpine", "docker.io", "library/alpine", "latest"),
@@ -26,7 +27,7 @@ def test_a_name_is_read_as_docker_reads_it(text: str, host: str, repository: str
     assert read_reference(str(found)) == found
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     ["", "Widget", "widget:", "a//b", "../widget", "widget@sha256:00", "https://a.example/b", "a" * 256],
 )

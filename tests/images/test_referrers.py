@@ -22,7 +22,6 @@ from quorumseal_addons.images.referrers import (
 )
 from quorumseal_addons.images.registry import FetchedManifest
 from tests.harness.database_org import refuses
-from tests.harness.table_tests import for_each_row
 from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
 
@@ -185,7 +184,7 @@ def test_no_long_annotation_of_one_attachment_hides_the_others() -> None:
 
 
 @pytest.mark.slow
-@for_each_row(
+@pytest.mark.parametrize(
     "there",
     [
         {"layers": 1, "manifests": 1},

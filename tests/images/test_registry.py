@@ -14,7 +14,6 @@ from quorumseal_addons.images.credentials import RegistryCredentials
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import FetchedManifest, Repository
 from tests.harness.database_org import refuses
-from tests.harness.table_tests import for_each_row
 from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
 
@@ -199,7 +198,7 @@ def test_an_unknown_challenge_is_a_error(registry: FakeRegistry) -> None:
         _logged_in(registry).fetch_manifest("1.0")
 
 
-@for_each_row("data", [b"", b"[]", b'{"a":1,"a":2}', b"[" * 100_000, b"\xff"])
+@pytest.mark.parametrize("data", [b"", b"[]", b'{"a":1,"a":2}', b"[" * 100_000, b"\xff"])
 def test_a_manifest_that_is_no_object_or_repeats_a_name_is_refused(data: bytes) -> None:
     with refuses("image.malformed"):
         FetchedManifest(data=data, media_type=INDEX).read()

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A registry's name leads neither to this machine nor to its link."""
 
+import pytest
+
 from quorumseal_addons.images.ssrf_guard import is_forbidden
-from tests.harness.table_tests import for_each_row
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "address",
     ["::1", "::ffff:127.0.0.1", "::", "127.8.9.1", "169.254.169.254", "::ffff:169.254.0.1", "fe80::1%eth0"],
 )
@@ -13,6 +14,6 @@ def test_every_spelling_of_this_machine_and_its_link_is_forbidden(address: str) 
     assert is_forbidden(address)
 
 
-@for_each_row("address", ["192.0.2.1", "2001:db8::1"])
+@pytest.mark.parametrize("address", ["192.0.2.1", "2001:db8::1"])
 def test_another_machine_is_not(address: str) -> None:
     assert not is_forbidden(address)

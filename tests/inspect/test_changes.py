@@ -6,12 +6,13 @@ import time
 from collections.abc import Mapping
 from hashlib import sha256
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.sandboxed_reader import UNFINISHED, compare_inventories
-from tests.harness.table_tests import for_each_row
 
 READABLE = "exports.pad = 1\n" * 300
 SCRIPT = "#!/bin/sh\nset -e\nadduser widget\n"
@@ -241,7 +242,9 @@ ATTACKS = (
 )
 
 
-@for_each_row("old, new, named", [row[1:] for row in ATTACKS], ids=[row[0] for row in ATTACKS])
+@pytest.mark.parametrize(
+    ("old", "new", "named"), [row[1:] for row in ATTACKS], ids=[row[0] for row in ATTACKS]
+)
 def test_an_attack_is_named_by_the_first_change(old: Inventory, new: Inventory, named: str) -> None:
     worst = find_changes(old, new)[0]
     assert worst.mark is not Severity.FACT
@@ -272,12 +275,12 @@ HONEST = (
 )
 
 
-@for_each_row("old, new", [row[1:] for row in HONEST], ids=[row[0] for row in HONEST])
+@pytest.mark.parametrize(("old", "new"), [row[1:] for row in HONEST], ids=[row[0] for row in HONEST])
 def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> None:
     assert {change.mark for change in find_changes(old, new)} == {Severity.FACT}
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "hidden",
     [
         replace(npm(), incomplete="it is damaged"),
@@ -303,7 +306,9 @@ def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
     assert find_changes(npm(), moved)[0].mark is Severity.CRITICAL
 
 
-@for_each_row("name, format_", [("helper.node", ArchiveFormat.ARCHIVE), ("widget.dmg", ArchiveFormat.FILE)])
+@pytest.mark.parametrize(
+    ("name", "format_"), [("helper.node", ArchiveFormat.ARCHIVE), ("widget.dmg", ArchiveFormat.FILE)]
+)
 def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: ArchiveFormat) -> None:
     old, new = (
         contents(
@@ -323,7 +328,7 @@ def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:
 LONG = 20_000
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         "a" * LONG,

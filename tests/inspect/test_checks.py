@@ -3,6 +3,8 @@
 
 from datetime import UTC, datetime, timedelta
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.checks import CheckOutcome, CheckResult, count_tests, judge_check
 from quorumseal_addons.inspect.evidence.report import (
@@ -12,7 +14,6 @@ from quorumseal_addons.inspect.evidence.report import (
     EvidenceReport,
     Vulnerability,
 )
-from tests.harness.table_tests import for_each_row
 
 NOW = datetime(2026, 12, 24, 9, tzinfo=UTC)
 OURS, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
@@ -53,7 +54,7 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
     return judge_check(check, evidence, artifacts, requester="rita", at=NOW)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("why", "check", "reports", "outcome", "said"),
     [
         ("tests passed", "tests", [TESTS], PASS, "40 tests ran, 0 failed"),

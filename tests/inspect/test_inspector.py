@@ -12,7 +12,6 @@ from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.inspector import examine
 from tests.harness.documents import ARTIFACT, START, names, subject
-from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import deb, entry, image, tar, tgz, zipped
 from tests.inspect.releases import junit, package
 from tests.inspect.samples import codes_of, local, sample
@@ -64,8 +63,8 @@ def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
         assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.CRITICAL)
 
 
-@for_each_row(
-    "now, earlier, checks, codes, passed",
+@pytest.mark.parametrize(
+    ("now", "earlier", "checks", "codes", "passed"),
     [
         ([junit(3, "tls")], [], "", "tests-failed", ""),
         ([junit(3), b"{"], [], "", "evidence-unreadable tests-unknown", ""),
@@ -114,8 +113,8 @@ def test_a_report_that_takes_all_memory_passes_no_check(
 
 
 @pytest.mark.slow
-@for_each_row(
-    "source, digest, other, code, mark, passes",
+@pytest.mark.parametrize(
+    ("source", "digest", "other", "code", "mark", "passes"),
     [
         (SOURCE, DIGEST, b"text", "provenance", Severity.PROVED, True),
         (SOURCE, DIGEST, b"{", "provenance", Severity.PROVED, False),

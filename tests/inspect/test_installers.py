@@ -14,7 +14,6 @@ import pytest
 
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents.changes import find_autostarts, find_changes, find_needed_packages
-from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import deb, entry, record, tar, tgz, with_field, zipped
 from tests.inspect.test_sandboxed_reader import read
 
@@ -197,7 +196,7 @@ DEBS = {
 
 
 @needs("dpkg")
-@for_each_row("releases", DEBS.values(), ids=DEBS)
+@pytest.mark.parametrize("releases", DEBS.values(), ids=DEBS)
 def test_whatever_dpkg_runs_was_shown_or_refused(
     releases: list[bytes], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -261,7 +260,7 @@ SEEN_TO_RUN = {
 }
 
 
-@for_each_row("case", SEEN_TO_RUN.values(), ids=SEEN_TO_RUN)
+@pytest.mark.parametrize("case", SEEN_TO_RUN.values(), ids=SEEN_TO_RUN)
 def test_what_an_attacker_got_installers_to_run_is_a_warning(case: tuple[str, bytes, bytes]) -> None:
     name, old, new = case
 

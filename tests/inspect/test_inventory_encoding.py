@@ -12,7 +12,6 @@ from quorumseal_addons.inspect.contents.inventory_encoding import (
     read_inventory_bytes,
     write_inventory,
 )
-from tests.harness.table_tests import for_each_row
 
 PLAIN = ContainedFile(size=1, digest="ab" * 32)
 FULL = Inventory(
@@ -44,7 +43,9 @@ FULL = Inventory(
 )
 
 
-@for_each_row("inventory", [FULL, Inventory(format=ArchiveFormat.FILE)], ids=lambda row: row.format)
+@pytest.mark.parametrize(
+    "inventory", [FULL, Inventory(format=ArchiveFormat.FILE)], ids=lambda row: row.format
+)
 def test_an_inventory_is_read_as_it_was_written(inventory: Inventory) -> None:
     assert read_inventory_bytes(write_inventory(inventory)) == inventory
 
@@ -55,8 +56,8 @@ def _changed(old: bytes, new: bytes) -> bytes:
     return zlib.compress(unpacked.replace(old, new, 1))
 
 
-@for_each_row(
-    "defect, data",
+@pytest.mark.parametrize(
+    ("defect", "data"),
     [
         ("nothing", b""),
         ("another form", _changed(b"inventory 3", b"inventory 2")),
@@ -72,7 +73,6 @@ def _changed(old: bytes, new: bytes) -> bytes:
         ("an unknown flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x1f" + b"\xcd" * 32)),
         ("git's digest without its flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x07" + b"\xcd" * 32)),
     ],
-    ids=lambda row: row[0],
 )
 def test_a_damaged_inventory_is_refused(defect: str, data: bytes) -> None:
     with pytest.raises(ValueError):  # noqa: PT011 - the next line names the defect that was read

@@ -24,7 +24,6 @@ from quorumseal_addons.inspect.evidence.provenance import (
     UnverifiableError,
     verify_provenance,
 )
-from tests.harness.table_tests import for_each_row
 
 pytestmark = pytest.mark.slow  # it takes a second to load Sigstore's library
 
@@ -84,7 +83,7 @@ def test_a_package_that_npm_names_by_sha_512_has_provenance() -> None:
     assert found.text == "built from github.com/cacheplane/b4run at tag v0.15.5 (877ce489)"
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "source",
     [
         "github.com/malancas/other",
@@ -98,7 +97,7 @@ def test_provenance_of_another_repository_is_refused(source: str) -> None:
     assert "and the policy names" in refused(GITHUB, source=source)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "ref",
     [
         "",  # tags alone: each member can push a branch
@@ -165,8 +164,8 @@ def with_own_certificate() -> bytes:
     return json.dumps(attestation).encode()
 
 
-@for_each_row(
-    "forge, digest",
+@pytest.mark.parametrize(
+    ("forge", "digest"),
     [
         (lambda: with_payload(DIGEST[7:], OTHER_DIGEST[7:]), OTHER_DIGEST),  # about the attacker's file
         (lambda: with_payload("refs/heads/main", "refs/tags/v1"), DIGEST),
@@ -177,7 +176,7 @@ def test_a_forged_attestation_is_refused(forge: Callable[[], bytes], digest: str
     assert "signed this provenance as it is" in refused(forge(), digest)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "data",
     [
         GITHUB[:-200],

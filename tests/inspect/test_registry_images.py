@@ -16,7 +16,6 @@ from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
 from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 from tests.harness.documents import START
-from tests.harness.table_tests import for_each_row
 from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
 from tests.inspect.archives import entry, tar
@@ -68,8 +67,8 @@ def compare(registry: FakeRegistry, layers: Sequence[bytes], **runs: Any) -> lis
     return [change for change in found if change.is_warning]
 
 
-@for_each_row(
-    "layers, runs, named",
+@pytest.mark.parametrize(
+    ("layers", "runs", "named"),
     [
         ([BASE, EMPTY, app("1.1")], {}, []),
         ([NEW_BASE, EMPTY, app("1.1")], {"Env": ["PYTHON_VERSION=3.12.2"]}, []),
@@ -118,8 +117,8 @@ def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: FakeRegis
     assert [(change.code, change.quotes) for change in found] == [("changed-run-file", ("app/setup.sh",))]
 
 
-@for_each_row(
-    "lie, why",
+@pytest.mark.parametrize(
+    ("lie", "why"),
     [
         (Reply(body=app("0.9")), "sent other bytes"),
         (Reply(endless=True), "more bytes than the image says"),

@@ -10,7 +10,6 @@ import pytest
 from quorumseal_addons.inspect.evidence.files import read_file
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceKind, EvidenceReport
-from tests.harness.table_tests import for_each_row
 
 TESTS, SCAN, BUILD, PACKAGES = (
     EvidenceKind.TESTS,
@@ -77,7 +76,7 @@ OLD_PROVENANCE = {
 }
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("document", "topic", "passed", "text"),
     [
         (
@@ -177,7 +176,7 @@ def test_a_file_is_known_by_its_content(
     assert text in report.text
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("why", "document", "problem"),
     [
         ("readers differ in which counts", b'{"matches":[],"matches":[1],"source":{}}', "a name twice"),
@@ -218,7 +217,7 @@ def test_what_has_no_single_meaning_is_refused(why: str, document: object, probl
     assert problem in str(refused.value), why
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("data", "passed", "text"),
     [
         (
@@ -380,8 +379,8 @@ def test_the_signed_subjects_go_before_what_a_report_names() -> None:
     assert report.is_signed
 
 
-@for_each_row(
-    "digest, about",
+@pytest.mark.parametrize(
+    ("digest", "about"),
     [
         ({"sha256": OURS, "sha1": "b" * 40}, f"sha256:{OURS}"),
         ({"sha384": "b" * 96}, OTHER_DIGEST),

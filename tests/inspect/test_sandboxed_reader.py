@@ -19,7 +19,6 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.formats import decompression
 from quorumseal_addons.inspect.formats.artifact import read_artifact
-from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import MANIFEST, deb, entry, image, tar, tgz, with_checksum, zipped
 
 NPM = tar(entry("package/package.json", MANIFEST), entry("package/lib/index.js", "run()"))
@@ -115,8 +114,8 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
 """A frame that zstd skips."""
 
 
-@for_each_row(
-    "name, data, format_, files, texts",
+@pytest.mark.parametrize(
+    ("name", "data", "format_", "files", "texts"),
     [
         ("w.tgz", tgz(entry("package/package.json", MANIFEST)), ARCHIVE, "package.json", "package.json"),
         ("w.tar", NPM, ARCHIVE, "lib/index.js package.json", "package.json"),
@@ -151,7 +150,6 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("install-1.4.2.sh", b"#!/bin/sh\n", ArchiveFormat.FILE, "install.sh", ""),
         ("install.sh.gz", gzip.compress(b"#!/bin/sh\n"), ArchiveFormat.FILE, "install.sh", ""),
     ],
-    ids=lambda row: row[0],
 )
 def test_a_format_is_read_as_its_installer_reads_it(
     name: str, data: bytes, format_: ArchiveFormat, files: str, texts: str
@@ -222,8 +220,8 @@ DATA = ("data.tar.gz", tgz(entry("a")))
 CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
 
 
-@for_each_row(
-    "trick, data, says",
+@pytest.mark.parametrize(
+    ("trick", "data", "says"),
     [
         ("a cut archive", CUT[:4000], "cut off"),
         ("a cut tar", tar(entry("d/a", b"x" * 900))[:1100], "cut off"),
@@ -285,14 +283,13 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
             "lacks one of its parts",
         ),
     ],
-    ids=lambda row: row[0],
 )
 def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str) -> None:
     assert says in read(data).incomplete, trick
 
 
-@for_each_row(
-    "trick, data, field, names",
+@pytest.mark.parametrize(
+    ("trick", "data", "field", "names"),
     [
         ("a file above", tar(entry("../../.ssh/config"), entry("d/a")), "outside", ("../../.ssh/config",)),
         ("a file of the computer", tar(entry("/etc/cron.d/x"), entry("d/a")), "outside", ("/etc/cron.d/x",)),
@@ -327,7 +324,6 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
         ),
         ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a -> ../b",)),
     ],
-    ids=lambda row: row[0],
 )
 def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[str, ...]) -> None:
     inventory = read(data)
@@ -335,8 +331,8 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
     assert getattr(inventory, field) == names, trick
 
 
-@for_each_row(
-    "limit, most, data, says",
+@pytest.mark.parametrize(
+    ("limit", "most", "data", "says"),
     [
         ("MAX_UNPACKED_BYTES", 1 << 20, tgz(entry("d/a", bytes(3 << 20))), "unpacks to more than 0.0 GB"),
         ("MAX_UNPACKED_BYTES", 1 << 20, gzip.compress(bytes(3 << 20)), "unpacks to more than"),
@@ -344,7 +340,6 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
         ("MAX_FILES", 2, tgz(*(entry(f"d/{number}") for number in range(3))), "more than 2 files"),
         ("MAX_NAMES_BYTES", 9, tgz(*(entry(f"d/{number}") for number in range(5))), "names are longer"),
     ],
-    ids=lambda row: row[0],
 )
 def test_a_bomb_ends_at_a_limit(
     limit: str, most: int, data: bytes, says: str, monkeypatch: pytest.MonkeyPatch

@@ -15,7 +15,6 @@ import pytest
 
 from quorumseal_addons.inspect.formats.decompression import BoundedStream, UnreadableArtifactError
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK, read_entries
-from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import entry, record, tar, with_field
 from tests.inspect.test_installers import needs
 from tests.inspect.test_sandboxed_reader import read
@@ -36,7 +35,7 @@ WRITERS = (
 
 
 @needs("npm")
-@for_each_row("command", WRITERS)
+@pytest.mark.parametrize("command", WRITERS)
 def test_what_usual_programs_write_is_read(command: str, tmp_path_factory: pytest.TempPathFactory) -> None:
     directory = tmp_path_factory.mktemp("writer") / "package"
     for name in NAMES:

@@ -4,11 +4,12 @@
 import hashlib
 from typing import Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile, match_files, without_browser_marks
 from tests.harness.documents import START, request, subject
 from tests.harness.example_org import FIRST
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, answer, error_of
 
 OTHER, RENAMED, MISSING = "artifact.other", "artifact.renamed", "artifact.missing"
@@ -27,8 +28,8 @@ def file(path: str, content: str, *, in_directory: bool = False) -> ArtifactFile
 DIRECTORY: Final = tuple(file(name, name, in_directory=True) for name in NAMES)
 
 
-@for_each_row(
-    "case, path, name",
+@pytest.mark.parametrize(
+    ("case", "path", "name"),
     [
         ("its name", "x.zip", "x.zip"),
         ("an end of its path", "/home/ann/x.zip", "x.zip"),
@@ -47,7 +48,7 @@ def test_a_single_file_has_the_hash_of_the_artifact_it_is_called_like(
     assert answer(match_files, ASKED, [file(path, "mac/tool")], renamed=True) == OTHER, case
 
 
-@for_each_row("path", ["other.zip", "tool", "X.zip", "ax.zip", "image"])
+@pytest.mark.parametrize("path", ["other.zip", "tool", "X.zip", "ax.zip", "image"])
 def test_a_file_that_is_called_like_none_needs_the_consumers_leave(path: str) -> None:
     assert answer(match_files, ASKED, [file(path, "mac/tool")], renamed=False) == RENAMED
     assert match_files(ASKED, [file(path, "mac/tool")], renamed=True) == (subject("mac/tool", b"mac/tool"),)
@@ -59,8 +60,8 @@ def test_a_renamed_file_is_the_first_artifact_with_its_hash() -> None:
     assert match_files(twins, [file("c", "same")], renamed=True) == twins.artifacts[:1]
 
 
-@for_each_row(
-    "case, files, expected",
+@pytest.mark.parametrize(
+    ("case", "files", "expected"),
     [
         ("all but the image", DIRECTORY, OK),
         ("one is missing", DIRECTORY[1:], MISSING),
@@ -81,8 +82,8 @@ def test_a_directory_is_the_whole_release_under_its_exact_names(
     assert answer(match_files, ASKED, files, renamed=False) == expected, case
 
 
-@for_each_row(
-    "files, expected",
+@pytest.mark.parametrize(
+    ("files", "expected"),
     [
         ((), {"code": MISSING, "names": NAMES}),
         (DIRECTORY[4:], {"code": MISSING, "names": ("bin/x.zip", "linux/tool", "mac/tool", "x.zip")}),
@@ -105,7 +106,7 @@ def test_a_error_names_the_release_and_the_first_fault(
     assert error_of(match_files, ASKED, files, renamed=False) == {"release": "widget 1.0", **expected}
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "path",
     [
         "x (1).zip",
@@ -122,6 +123,8 @@ def test_a_browsers_marks_are_taken_off(path: str) -> None:
     assert without_browser_marks(path) == "x.zip"
 
 
-@for_each_row("path", ["x (1000).zip", "x ().zip", "x (1)y.zip", "x.part.zip", "xpart", "x.tmp\n", "x (1)\n"])
+@pytest.mark.parametrize(
+    "path", ["x (1000).zip", "x ().zip", "x (1)y.zip", "x.part.zip", "xpart", "x.tmp\n", "x (1)\n"]
+)
 def test_what_only_looks_like_them_stays(path: str) -> None:
     assert without_browser_marks(path) == path

@@ -3,6 +3,8 @@
 
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import add_decision, open_ceremony
 from quorumseal.kernel.entries import EntryType
@@ -11,7 +13,6 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from tests.harness.documents import DAY, START, names, request, sign
 from tests.harness.example_org import FIRST
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import ceremony_of, entries_of, entry_after, policy_with
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 
@@ -32,8 +33,8 @@ def test_a_ceremony_keeps_each_statement_with_the_key_that_signed_it() -> None:
     assert decisions == [(Approval, "alice", key("alice/stick")), (Rejection, "bob", key("bob/phone"))]
 
 
-@for_each_row(
-    "case, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "changes", "expected"),
     [
         ("as it is", {}, OK),
         ("a note", {"type": EntryType.NOTE}, CHAIN),
@@ -57,8 +58,8 @@ def test_a_request_under_another_policy_is_refused_whichever_its_entry_names() -
     assert answer(open_ceremony, POLICY, replace(opening, policy=POLICY.digest)) == CHAIN
 
 
-@for_each_row(
-    "case, envelope, expected",
+@pytest.mark.parametrize(
+    ("case", "envelope", "expected"),
     [
         ("a stranger's key", sign(ASKED, "mallory"), SIGNATURE),
         ("a colleague's key", sign(ASKED, "alice"), SIGNATURE),
@@ -73,8 +74,8 @@ def test_a_ceremony_opens_with_a_request_that_its_signer_signed(
     assert answer(open_ceremony, POLICY, replace(OPENING, body=envelope.to_json())) == expected, case
 
 
-@for_each_row(
-    "case, envelope, expected",
+@pytest.mark.parametrize(
+    ("case", "envelope", "expected"),
     [
         ("an approval", sign(YES, "bob", ASKED.artifacts), OK),
         ("a rejection", sign(NO, "bob"), OK),
@@ -94,22 +95,22 @@ def test_it_goes_on_with_genuine_decisions_on_that_request(
     assert answer(add_decision, open_ceremony(POLICY, OPENING), entry) == expected, case
 
 
-@for_each_row(
-    "decisions, expected",
+@pytest.mark.parametrize(
+    ("decisions", "expected"),
     [("alice, bob, alice", CHAIN), ("alice, alice/stick", CHAIN), ("alice, alice as engineering", OK)],
 )
 def test_no_statement_stands_twice_even_by_another_key(decisions: str, expected: str) -> None:
     assert answer(ceremony_of, decisions) == expected
 
 
-@for_each_row("before, expected", [(997, OK), (998, CHAIN)])
+@pytest.mark.parametrize(("before", "expected"), [(997, OK), (998, CHAIN)])
 def test_a_request_and_998_decisions_fill_a_ceremony(before: int, expected: str) -> None:
     crowded = replace(open_ceremony(POLICY, OPENING), decisions=ceremony_of("bob").decisions * before)
     assert answer(add_decision, crowded, DECIDING) == expected
 
 
-@for_each_row(
-    "by, action, decisions, expected",
+@pytest.mark.parametrize(
+    ("by", "action", "decisions", "expected"),
     [
         ("bob/phone", "release", "", PASSKEY),
         ("alice/stick", "release", "bob/phone", OK),

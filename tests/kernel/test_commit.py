@@ -4,12 +4,13 @@
 from datetime import timedelta
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.commit import read_commit
 from quorumseal.kernel.entries import EntryType, Outcome, Revocation
 from tests.harness.documents import DAY, START, rejection, request, subject
 from tests.harness.example_org import FIRST
-from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import entries_of, entry_after
 from tests.kernel.results import FOREIGN, OK, SKEW, TICK, answer
 
@@ -21,8 +22,8 @@ REVOKED: Final = Revocation(
 )
 
 
-@for_each_row(
-    "action, revocation",
+@pytest.mark.parametrize(
+    ("action", "revocation"),
     [
         ("release", None),
         ("break-glass", None),
@@ -35,7 +36,7 @@ def test_the_outcome_names_the_commit_and_what_it_revokes(action: str, revocatio
     assert read_commit(POLICY, entries).outcome == Outcome(commit=entries[-1].digest, revocation=revocation)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "changes",
     [{"type": EntryType.ABORT}, {"policy": FOREIGN}, {"ceremony": FOREIGN}, {"previous": ENTRIES[-3].digest}],
 )
@@ -43,12 +44,12 @@ def test_the_last_entry_is_a_commit_in_its_place(changes: dict[str, Any]) -> Non
     assert answer(read_commit, POLICY, (*ENTRIES[:-1], replace(ENTRIES[-1], **changes))) == "ceremony.chain"
 
 
-@for_each_row("order", ["01235", "01345", "021345", "0123455"])
+@pytest.mark.parametrize("order", ["01235", "01345", "021345", "0123455"])
 def test_no_entry_is_left_out_moved_or_repeated(order: str) -> None:
     assert answer(read_commit, POLICY, [ENTRIES[int(each)] for each in order]) == "ceremony.chain"
 
 
-@for_each_row("ahead, expected", [(-DAY, OK), (SKEW, OK), (SKEW + TICK, "statement.time")])
+@pytest.mark.parametrize(("ahead", "expected"), [(-DAY, OK), (SKEW, OK), (SKEW + TICK, "statement.time")])
 def test_no_request_is_dated_more_than_five_minutes_after_the_commit(ahead: timedelta, expected: str) -> None:
     assert answer(read_commit, POLICY, entries_of(signed_at=START + ahead)) == expected
 

@@ -3,6 +3,8 @@
 
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry
 from quorumseal.kernel.log_proofs import InclusionProof, witnessed_at
@@ -10,7 +12,6 @@ from quorumseal.kernel.policy import LogConfig
 from tests.harness.documents import MINUTE, START, log
 from tests.harness.example_org import FIRST
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.results import MALFORMED, OK, answer, error_of, reread
 
@@ -27,8 +28,8 @@ def cosigned(looks: dict[int, str]) -> tuple[Entry, tuple[InclusionProof, ...]]:
     return entry, written.proofs(entry)
 
 
-@for_each_row(
-    "case, looks, threshold, minute",
+@pytest.mark.parametrize(
+    ("case", "looks", "threshold", "minute"),
     [
         ("two on one checkpoint", {1: "alice carol"}, 2, 1),
         ("the second of three", {5: "alice", 9: "frank", 1: "carol"}, 2, 5),
@@ -45,7 +46,9 @@ def test_an_entry_is_witnessed_when_the_threshold_is_first_reached(
     assert witnessed_at(*cosigned(looks), replace(LOG, threshold=threshold)) == START + minute * MINUTE, case
 
 
-@for_each_row("looks, found", [({}, 0), ({1: "alice mallory"}, 1), ({1: "alice", 2: "alice"}, 1)])
+@pytest.mark.parametrize(
+    ("looks", "found"), [({}, 0), ({1: "alice mallory"}, 1), ({1: "alice", 2: "alice"}, 1)]
+)
 def test_too_few_distinct_witnesses_are_refused_with_their_number(looks: dict[int, str], found: int) -> None:
     expected = {"code": "log.witnesses", "found": found, "threshold": 2}
     assert error_of(witnessed_at, *cosigned(looks), LOG) == expected
@@ -56,7 +59,9 @@ def test_a_witness_with_a_void_key_does_not_count() -> None:
     assert witnessed_at(*seen, LOG, {key("alice/witness").id}) == START + 6 * MINUTE
 
 
-@for_each_row("changes", [{"scheme": "security-key-ed25519", "application": "ssh:"}, {"public": "?"}])
+@pytest.mark.parametrize(
+    "changes", [{"scheme": "security-key-ed25519", "application": "ssh:"}, {"public": "?"}]
+)
 def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> None:
     seen, (alice, *others) = cosigned({1: "alice carol", 6: "frank"}), LOG.witnesses
     witnesses = replace(alice, key=replace(alice.key, **changes)), *others
@@ -64,12 +69,14 @@ def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> N
     assert answer(witnessed_at, *seen, replace(LOG, key=replace(LOG.key, **changes))) == "log.proof"
 
 
-@for_each_row("other", [log("alice", by="mallory"), log("alice", origin="log.acme.example/2")])
+@pytest.mark.parametrize("other", [log("alice", by="mallory"), log("alice", origin="log.acme.example/2")])
 def test_a_checkpoint_of_another_log_proves_nothing(other: LogConfig) -> None:
     assert answer(witnessed_at, *cosigned({1: "alice"}), other) == "log.proof"
 
 
-@for_each_row("changes", [{"index": 0}, {"inclusion": ()}, {"inclusion": (bytes(32),)}, {"checkpoint": b""}])
+@pytest.mark.parametrize(
+    "changes", [{"index": 0}, {"inclusion": ()}, {"inclusion": (bytes(32),)}, {"checkpoint": b""}]
+)
 def test_one_false_proof_spoils_a_good_one(changes: dict[str, Any]) -> None:
     entry, (proof,) = cosigned({1: "alice carol"})
     assert answer(witnessed_at, entry, [proof, replace(proof, **changes)], LOG) == "log.proof"
@@ -80,7 +87,9 @@ def test_a_proof_is_of_one_entry() -> None:
     assert answer(witnessed_at, replace(entry, body={}), proofs, LOG) == "log.proof"
 
 
-@for_each_row("index, size, expected", [(0, 0, OK), (-1, 0, MALFORMED), (0, 64, OK), (0, 65, MALFORMED)])
+@pytest.mark.parametrize(
+    ("index", "size", "expected"), [(0, 0, OK), (-1, 0, MALFORMED), (0, 64, OK), (0, 65, MALFORMED)]
+)
 def test_a_proof_has_an_index_and_up_to_64_hashes(index: int, size: int, expected: str) -> None:
     assert (
         answer(reread, InclusionProof(index=index, inclusion=(bytes(32),) * size, checkpoint=b"")) == expected

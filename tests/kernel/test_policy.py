@@ -4,12 +4,13 @@
 from datetime import timedelta
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action, ReleaseKey, Rule, Witness
 from tests.harness.documents import DAY, log, names, need, revoked_keys, rule
 from tests.harness.example_org import FIRST, ROOT, TWO
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import policy_with
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 
@@ -19,8 +20,8 @@ RELEASE: Final = rule("release", TWO, "a")
 NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(each)) for each in ("one", "other"))
 
 
-@for_each_row(
-    "case, draft, expected",
+@pytest.mark.parametrize(
+    ("case", "draft", "expected"),
     [
         ("one seat releases", rule("release", ONE, "a"), OK),
         ("one seat revokes", rule("revoke", ONE, "a"), OK),
@@ -48,8 +49,8 @@ def test_a_root_names_no_role_twice() -> None:
     assert answer(reread, replace(ROOT, quorum=(need("root"), need("root", 2)))) == INVALID
 
 
-@for_each_row(
-    "case, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "changes", "expected"),
     [
         ("no rules", {"rules": ()}, OK),
         ("rules for different products", {"rules": (RELEASE, replace(RELEASE, products=names("gizmo")))}, OK),
@@ -75,8 +76,8 @@ def test_a_policy_lists_nothing_twice_and_no_revoked_key(
     assert answer(reread, policy_with(**changes)) == expected, case
 
 
-@for_each_row(
-    "witnesses, threshold, expected",
+@pytest.mark.parametrize(
+    ("witnesses", "threshold", "expected"),
     [(0, 1, OK), (64, 32, OK), (65, 1, MALFORMED), (1, 0, MALFORMED), (64, 33, MALFORMED)],
 )
 def test_a_log_needs_1_to_32_of_up_to_64_witnesses(witnesses: int, threshold: int, expected: str) -> None:

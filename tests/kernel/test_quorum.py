@@ -5,11 +5,12 @@ from collections import Counter
 from collections.abc import Mapping, Set
 from itertools import product
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from tests.harness.documents import need
 from tests.harness.example_org import FOUR, ROOT
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, OK, answer, reread
 
 
@@ -22,7 +23,9 @@ def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:
     return max([most_seated(seats[1:], roles_of), *taken])
 
 
-@for_each_row("seats, signers", [("abc", "xyz"), ("aab", "wxyz"), ("aabb", "wxyz"), ("abbc", "xyz")])
+@pytest.mark.parametrize(
+    ("seats", "signers"), [("abc", "xyz"), ("aab", "wxyz"), ("aabb", "wxyz"), ("abbc", "xyz")]
+)
 def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str, signers: str) -> None:
     thresholds = Counter(seats)
     quorum = [need(role, threshold) for role, threshold in thresholds.items()]
@@ -46,11 +49,11 @@ def test_a_need_stands_for_as_many_seats_as_its_threshold() -> None:
     assert count_seats(FOUR) == 4
 
 
-@for_each_row("threshold, expected", [(0, MALFORMED), (1, OK), (64, OK), (65, MALFORMED)])
+@pytest.mark.parametrize(("threshold", "expected"), [(0, MALFORMED), (1, OK), (64, OK), (65, MALFORMED)])
 def test_a_threshold_is_one_to_sixty_four(threshold: int, expected: str) -> None:
     assert answer(reread, need("root", threshold)) == expected
 
 
-@for_each_row("size, expected", [(0, MALFORMED), (1, OK), (10, OK), (11, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (10, OK), (11, MALFORMED)])
 def test_a_quorum_has_one_to_ten_needs(size: int, expected: str) -> None:
     assert answer(reread, replace(ROOT, quorum=tuple(need(f"r{each}") for each in range(size)))) == expected

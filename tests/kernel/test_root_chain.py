@@ -3,11 +3,12 @@
 
 from typing import Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.root_chain import SignedPolicy, open_policy, seat_root_signers
 from tests.harness.documents import PolicyFixture, need, revoked_keys, sign, signer
 from tests.harness.example_org import FIRST, ROOT
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 
 ANN: Final = PolicyFixture.found(
@@ -34,8 +35,8 @@ MIXED: Final = replace(
 )
 
 
-@for_each_row(
-    "case, roots, pinned, expected",
+@pytest.mark.parametrize(
+    ("case", "roots", "pinned", "expected"),
     [
         ("the first is pinned", "ann ben cy", ANN, OK),
         ("the middle one", "ann ben cy", BEN, OK),
@@ -62,8 +63,8 @@ def test_the_policy_that_was_signed_is_returned() -> None:
     assert open_policy(CY.signed, ANN.root.digest) == CY.policy
 
 
-@for_each_row(
-    "case, signed, expected",
+@pytest.mark.parametrize(
+    ("case", "signed", "expected"),
     [
         ("a retired root signed", BEN.next("ann").signed, "root.quorum"),
         (
@@ -85,8 +86,8 @@ def test_a_policy_belongs_to_the_last_root(case: str, signed: SignedPolicy, expe
     assert answer(open_policy, signed, ANN.root.digest) == expected, case
 
 
-@for_each_row(
-    "case, by, seated",
+@pytest.mark.parametrize(
+    ("case", "by", "seated"),
     [
         ("two persons", "ann ben", {"ann": "staff", "ben": "board"}),
         ("a security key, and a stranger", "ann/stick ben mallory", {"ann": "staff", "ben": "board"}),
@@ -102,7 +103,7 @@ def test_distinct_persons_govern_with_their_own_keys(case: str, by: str, seated:
     assert answer(open_policy, first.signed, first.root.digest) == (OK if len(seated) == 2 else "root.quorum")
 
 
-@for_each_row("size, expected", [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
 def test_a_policy_comes_with_one_to_a_thousand_roots(size: int, expected: str) -> None:
     unread = replace(ROOTS["ann"], payload=b"{}")
     assert answer(reread, replace(ANN.signed, roots=(unread,) * size)) == expected

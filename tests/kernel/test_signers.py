@@ -4,19 +4,20 @@
 import hashlib
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key, Signer
 from tests.harness.documents import names, sign, signer
 from tests.harness.example_org import FIRST, ROOT
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, OK, answer, reread
 
 POLICY: Final = FIRST.policy
 
 
-@for_each_row(
-    "label, scheme, application",
+@pytest.mark.parametrize(
+    ("label", "scheme", "application"),
     [
         ("alice", "ed25519", None),
         ("alice/p256", "ecdsa-p256-sha256", None),
@@ -36,8 +37,8 @@ def test_a_key_of_each_scheme_knows_its_own_signature(
     assert not listed.has_signed(sign(ROOT, "bob"))
 
 
-@for_each_row(
-    "case, changes",
+@pytest.mark.parametrize(
+    ("case", "changes"),
     [
         ("an unknown scheme", {"scheme": "ml-dsa-65"}),
         ("another curve", {"scheme": "ecdsa-p256-sha256"}),
@@ -50,8 +51,8 @@ def test_an_unusable_key_may_be_listed_and_verifies_nothing(case: str, changes: 
     assert not reread(replace(key("alice"), **changes)).has_signed(sign(ROOT, "alice")), case
 
 
-@for_each_row(
-    "case, name, used, roles",
+@pytest.mark.parametrize(
+    ("case", "name", "used", "roles"),
     [
         ("his key", "dan", key("dan"), "security release"),
         ("her second key", "alice", key("alice/stick"), "engineering"),
@@ -75,8 +76,8 @@ def test_a_machine_is_no_person() -> None:
     assert POLICY.persons == names("alice bob carol dan erin frank rita")
 
 
-@for_each_row(
-    "case, added, expected",
+@pytest.mark.parametrize(
+    ("case", "added", "expected"),
     [
         ("a newcomer", signer("gina", "root"), OK),
         ("a name twice", signer("alice/2", "root"), "policy.invalid"),
@@ -94,12 +95,12 @@ def test_no_name_and_no_key_is_listed_twice(case: str, added: Signer, expected: 
         assert answer(reread, replace(roster, signers=(*roster.signers, added))) == expected, case
 
 
-@for_each_row("size, expected", [(0, OK), (8, OK), (9, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(0, OK), (8, OK), (9, MALFORMED)])
 def test_a_signer_has_up_to_eight_keys(size: int, expected: str) -> None:
     assert answer(reread, replace(ROOT.signers[0], keys=(key("alice"),) * size)) == expected
 
 
-@for_each_row("size, expected", [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
 def test_a_document_lists_one_to_a_thousand_signers(size: int, expected: str) -> None:
     signers = tuple(Signer(name=f"s{each}", machine=False, roles=names(""), keys=()) for each in range(size))
     assert answer(reread, replace(ROOT, signers=signers)) == expected

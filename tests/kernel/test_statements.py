@@ -3,15 +3,16 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.kernel.documents import NOTHING
 from tests.harness.documents import DAY, START, names, request, subject
 from tests.harness.example_org import FIRST
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, TICK, answer, reread
 
 
-@for_each_row(
-    "case, action, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "action", "changes", "expected"),
     [
         ("it expires as it is signed", "release", {"expires": START}, MALFORMED),
         ("it expires before", "release", {"expires": START - TICK}, MALFORMED),
@@ -36,7 +37,7 @@ def test_the_fields_of_a_request_agree(
     assert answer(reread, request("rita", FIRST.policy, START, action, **changes)) == expected, case
 
 
-@for_each_row("size, expected", [(1000, OK), (1001, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(1000, OK), (1001, MALFORMED)])
 def test_a_request_has_up_to_a_thousand_artifacts(size: int, expected: str) -> None:
     artifacts = tuple(subject(str(each)) for each in range(size))
     assert answer(reread, request("rita", FIRST.policy, START, artifacts=artifacts)) == expected
@@ -47,8 +48,8 @@ def test_the_requesters_are_the_signer_and_the_person_named() -> None:
     assert request("ci", FIRST.policy, START, on_behalf_of="rita").requesters == {"ci", "rita"}
 
 
-@for_each_row(
-    "action, subjects",
+@pytest.mark.parametrize(
+    ("action", "subjects"),
     [("release", (subject(),)), ("break-glass", NOTHING), ("revoke", NOTHING), ("hold", NOTHING)],
 )
 def test_only_approvals_of_a_release_are_about_its_artifacts(action: str, subjects: object) -> None:

@@ -4,13 +4,14 @@
 from itertools import permutations
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.tally import RoleTally, Tally, check_approved, count
 from tests.harness.documents import names, need, rule, signer
 from tests.harness.example_org import FIRST, FOUR, TWO
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import ENOUGH, ceremony_of, policy_with
 from tests.kernel.results import FOREIGN, OK, answer, error_of
 
@@ -39,8 +40,8 @@ def verdict(tally: Tally) -> str:
     return code
 
 
-@for_each_row(
-    "case, asked, expected",
+@pytest.mark.parametrize(
+    ("case", "asked", "expected"),
     [
         ("a person", {}, OK),
         ("a product without a rule", {"product": "gizmo"}, INVALID),
@@ -62,8 +63,8 @@ def test_a_machine_asks_for_a_person_and_only_persons_ask_for_exceptions(
     assert verdict(tally_of(ENOUGH, **asked)) == expected, case
 
 
-@for_each_row(
-    "case, decisions, asked, expected",
+@pytest.mark.parametrize(
+    ("case", "decisions", "asked", "expected"),
     [
         ("the requester rejects", "rita rejects as nothing", {}, CANCELLED),
         ("the machine that asked", "ci rejects as managers", FOR_RITA, CANCELLED),
@@ -85,8 +86,8 @@ def test_a_rejection_cancels_vetoes_or_withdraws_before_or_after_the_approvals(
     assert verdict(tally_of(f"{decisions}, {ENOUGH}", **asked)) == expected, case
 
 
-@for_each_row(
-    "case, decisions, asked, expected",
+@pytest.mark.parametrize(
+    ("case", "decisions", "asked", "expected"),
     [
         ("the requester", ENOUGH, {"by": "alice"}, SHORT),
         ("the person named", ENOUGH, {"by": "ci", "on_behalf_of": "alice"}, SHORT),
@@ -115,8 +116,8 @@ def test_an_approval_counts_once_in_a_role_that_is_named_held_and_checked(
     assert verdict(tally_of(decisions, **asked)) == expected, case
 
 
-@for_each_row(
-    "case, decisions, policy, expected",
+@pytest.mark.parametrize(
+    ("case", "decisions", "policy", "expected"),
     [
         ("one seat, no own key", "bob/phone", ruled(need("engineering")), SHORT),
         ("two seats, no own key", "bob/phone, carol/phone", ruled(*TWO), SHORT),
@@ -154,8 +155,8 @@ def test_the_tally_says_who_has_their_seat_by_a_passkey() -> None:
     assert tally_of("alice, bob/phone, erin/phone, carol, carol/phone as security").by_passkey == {"bob"}
 
 
-@for_each_row(
-    "case, decisions, sitting, awaited",
+@pytest.mark.parametrize(
+    ("case", "decisions", "sitting", "awaited"),
     [
         ("nobody yet", "", "||", "alice bob erin|carol dan scanner|dan frank"),
         ("one of two", "bob", "bob||", "alice erin|carol dan scanner|dan frank"),
@@ -205,8 +206,8 @@ def test_the_order_of_decisions_changes_nothing() -> None:
     assert len({tally_of(", ".join(order)) for order in orders}) == 1
 
 
-@for_each_row(
-    "decisions, expected",
+@pytest.mark.parametrize(
+    ("decisions", "expected"),
     [
         ("rita rejects, ci rejects", {"code": CANCELLED, "signers": ("ci", "rita")}),
         ("dan rejects, bob rejects, carol rejects", {"code": VETOED, "signers": ("carol", "dan")}),
@@ -217,8 +218,8 @@ def test_a_error_names_who_rejected_or_which_roles_are_short(decisions: str, exp
     assert error_of(check_approved, tally_of(decisions, **FOR_RITA)) == expected
 
 
-@for_each_row(
-    "void, decisions, expected",
+@pytest.mark.parametrize(
+    ("void", "decisions", "expected"),
     [
         ("rita", ENOUGH, INVALID),
         ("bob", ENOUGH, SHORT),
@@ -233,8 +234,8 @@ def test_a_void_key_neither_asks_nor_approves_but_still_rejects(
     assert verdict(count(ceremony_of(decisions), FIRST.policy, {key(void).id})) == expected
 
 
-@for_each_row(
-    "case, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "changes", "expected"),
     [
         ("somebody else has left", {"signers": FIRST.signers_with(without="erin")}, OK),
         ("an approver has left", {"signers": FIRST.signers_with(without="bob")}, SHORT),

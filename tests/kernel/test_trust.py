@@ -4,9 +4,10 @@
 import json
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.kernel.trust import TrustFile, read_trust
 from tests.harness.documents import DAY
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 
 WRITTEN: Final = {
@@ -29,8 +30,8 @@ def test_a_trust_file_may_be_spelt_in_any_way() -> None:
     )
 
 
-@for_each_row(
-    "changes, expected",
+@pytest.mark.parametrize(
+    ("changes", "expected"),
     [
         ({"oldest_policy": FOREIGN, "status_url": "https://acme.example/status.json"}, OK),
         ({"max_signed_age_seconds": 0, "max_witnessed_age_seconds": 31_622_400}, OK),

@@ -5,12 +5,13 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation, heads_of
 from quorumseal.kernel.witness_state import WitnessState, append, open_ledger
 from tests.harness.documents import DAY, START, PolicyFixture, log, revoked_keys
 from tests.harness.example_org import FIRST, FOUNDERS, ROOT
-from tests.harness.table_tests import for_each_row
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.ceremonies import entries_of, entry_after
 from tests.kernel.results import FOREIGN, OK, SKEW, TICK, answer
@@ -55,8 +56,8 @@ def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) 
     return code
 
 
-@for_each_row(
-    "case, entry, expected",
+@pytest.mark.parametrize(
+    ("case", "entry", "expected"),
     [
         ("a policy", adoption(FIRST), OK),
         ("that revokes a key", adoption(FIRST.next(FOUNDERS, revoked_keys=revoked_keys("old"))), OK),
@@ -73,14 +74,16 @@ def test_a_log_begins_with_a_policy_of_the_pinned_root(case: str, entry: Entry, 
     assert answer(open_ledger, entry, FIRST.root.digest, at=START) == expected, case
 
 
-@for_each_row("later, expected", [(-TICK, TIME), (0 * TICK, OK), (SKEW, OK), (SKEW + TICK, TIME)])
+@pytest.mark.parametrize(
+    ("later", "expected"), [(-TICK, TIME), (0 * TICK, OK), (SKEW, OK), (SKEW + TICK, TIME)]
+)
 def test_an_entry_is_neither_before_the_last_nor_ahead_of_the_clock(later: timedelta, expected: str) -> None:
     last = replace(NOTE, at=START + DAY)
     assert answer_to(ledger_after([last]), replace(last, at=last.at + later), last.at) == expected
 
 
-@for_each_row(
-    "case, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "changes", "expected"),
     [
         ("a note may say anything", {"ceremony": FOREIGN, "previous": FOREIGN, "body": {"a": 1}}, OK),
         ("under the policy in force", {"policy": FIRST.policy.digest}, POLICY),
@@ -94,8 +97,8 @@ def test_notes_and_status_entries_name_the_present(case: str, changes: dict[str,
     ), case
 
 
-@for_each_row(
-    "case, before, entry, expected",
+@pytest.mark.parametrize(
+    ("case", "before", "entry", "expected"),
     [
         ("a request opens twice", [REQUEST], REQUEST, CEREMONY),
         ("after its abort", [REQUEST, ABORT], REQUEST, CEREMONY),
@@ -121,14 +124,14 @@ def test_a_ceremony_opens_once_and_ends_once(
     assert answer_to(ledger_after(before), entry) == expected, case
 
 
-@for_each_row("position", [0, 1, 5])
+@pytest.mark.parametrize("position", [0, 1, 5])
 def test_statements_and_commits_come_before_the_request_expires(position: int) -> None:
     witness_state = ledger_after(RELEASE[:position])
     assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY - TICK)) == OK
     assert answer_to(witness_state, replace(RELEASE[position], at=EXPIRY)) == CEREMONY
 
 
-@for_each_row("at, remembered", [(EXPIRY - TICK, True), (EXPIRY, False)])
+@pytest.mark.parametrize(("at", "remembered"), [(EXPIRY - TICK, True), (EXPIRY, False)])
 def test_a_request_is_remembered_until_it_expires(at: datetime, remembered: bool) -> None:
     assert (REQUEST.ceremony in ledger_after([REQUEST, ABORT, entries_of("", at=at)[0]]).opened) == remembered
 
@@ -145,8 +148,8 @@ def test_ceremonies_run_side_by_side_and_each_commit_adds_one_outcome() -> None:
     )
 
 
-@for_each_row(
-    "case, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "changes", "expected"),
     [
         ("it has seen everything", {"seen": HEADS[3]}, OK),
         ("all before the last policy entry", {"seen": HEADS[2]}, OK),
@@ -184,8 +187,8 @@ def test_a_new_root_moves_the_pin() -> None:
     assert answer_to(ledger_after([adoption(second)]), adoption(retired)) == "root.not_pinned"
 
 
-@for_each_row(
-    "case, inherited, changes, expected",
+@pytest.mark.parametrize(
+    ("case", "inherited", "changes", "expected"),
     [
         ("everything", [OLD, REVOKED, NEW], {}, OK),
         ("an old release is dropped", [REVOKED, NEW], {}, OK),
@@ -211,7 +214,7 @@ def test_a_new_log_inherits_all_revocations_and_recent_releases(
     assert answer_to(heirs_ledger(), adoption(governance, *inherited)) == expected, case
 
 
-@for_each_row("until, expected", [(START, OK), (START + TICK, OUTCOMES)])
+@pytest.mark.parametrize(("until", "expected"), [(START, OK), (START + TICK, OUTCOMES)])
 def test_a_new_log_may_drop_a_hold_that_has_ended(until: datetime, expected: str) -> None:
     held = replace(
         OLD, revocation=Revocation(product="widget", version="0.9", artifacts=frozenset(), until=until)

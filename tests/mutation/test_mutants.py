@@ -3,12 +3,13 @@
 
 import ast
 
-from tests.harness.table_tests import for_each_row
+import pytest
+
 from tests.mutation.mutants import find_mutants
 
 
-@for_each_row(
-    "source, expected",
+@pytest.mark.parametrize(
+    ("source", "expected"),
     [
         ("LIMIT = 8", {"LIMIT = 9", "LIMIT = 7"}),
         ("x = a < b", {"x = a <= b", "x = a >= b"}),

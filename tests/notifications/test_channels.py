@@ -28,7 +28,6 @@ from quorumseal_addons.notifications.notification import Channel, DeliveryError,
 from quorumseal_addons.notifications.settings import read_settings
 from tests.harness.database_org import eventually
 from tests.harness.grpc_org import GrpcOrg
-from tests.harness.table_tests import for_each_row
 from tests.notifications.harness import mail_receiver, web_receiver
 
 SECRETS = [f"whsec_{b64encode(bytes([each]) * 24).decode()}" for each in range(3)]
@@ -80,7 +79,7 @@ def tls(tmp_path: Path) -> ssl.SSLContext:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Session.login_data")
-@for_each_row("security", ["starttls", "tls"])
+@pytest.mark.parametrize("security", ["starttls", "tls"])
 def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: ssl.SSLContext) -> None:
     with mail_receiver(security, tls) as server:
         table = f'{MAIL}{LOGIN}server = "127.0.0.1:{server.port}"\nsecurity = "{security}"\n'
@@ -163,7 +162,7 @@ def test_a_chat_gets_one_message_for_all_with_no_mention_and_nothing_to_press(tm
     assert (own.is_personal, own.reaches("bob"), own.reaches("alice")) == (True, True, False)
 
 
-@for_each_row("status", [307, 404, 429, 500, None])
+@pytest.mark.parametrize("status", [307, 404, 429, 500, None])
 def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
     status: int | None, tmp_path: Path
 ) -> None:
@@ -174,8 +173,8 @@ def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
     assert len(receiver.got) <= 1
 
 
-@for_each_row(
-    "table, secret, said",
+@pytest.mark.parametrize(
+    ("table", "secret", "said"),
     [
         ('kind = "pigeon"', "", "kind"),
         (f'{MAIL}server = "mail"\nsecurity = "tls"', "", "HOST:PORT"),

@@ -3,6 +3,8 @@
 
 from datetime import UTC, datetime
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.findings import Finding
@@ -14,7 +16,6 @@ from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.table_tests import for_each_row
 from tests.notifications.harness import EVERYBODY, NotificationHarness
 
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
@@ -168,8 +169,8 @@ def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
     assert org.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
 
 
-@for_each_row(
-    "start, end, calendar, expected",
+@pytest.mark.parametrize(
+    ("start", "end", "calendar", "expected"),
     [
         (0, 6, BusinessCalendar(), [3, 4]),
         (0, 1, BusinessCalendar(), []),

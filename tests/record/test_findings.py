@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.record.findings import Finding, Findings, arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity
 from tests.harness.org_with_findings import BUILT, SCRIPT
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, answer
 
 
@@ -24,8 +25,8 @@ def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
     assert (cut.says, cut.quotes) == ("x" * 199 + "…", ("a?", "b", "c"))
 
 
-@for_each_row(
-    "mark, expected",
+@pytest.mark.parametrize(
+    ("mark", "expected"),
     [
         (Severity.WARNING, Severity.WARNING),
         (Severity.UNKNOWN, Severity.UNKNOWN),
@@ -49,7 +50,7 @@ def test_the_largest_findings_can_be_read() -> None:
     assert len(read_findings(write_findings(largest))) == 40
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "content",
     [
         b"",
@@ -64,6 +65,6 @@ def test_findings_that_no_agent_writes_are_refused(content: bytes) -> None:
     assert answer(read_findings, content) == MALFORMED
 
 
-@for_each_row("size, expected", [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
+@pytest.mark.parametrize(("size", "expected"), [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
 def test_only_256_kibibytes_are_read_as_far_as_their_type(size: int, expected: str) -> None:
     assert answer(read_findings, b"{}".ljust(size)) == expected

@@ -18,7 +18,6 @@ from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejectio
 from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
-from tests.harness.table_tests import for_each_row
 
 PEOPLE = "alice bob carol dan rita"
 
@@ -120,7 +119,7 @@ STORIES = [
 
 
 @pytest.mark.slow
-@for_each_row("title, story, state, next_steps", STORIES, ids=lambda row: row[0])
+@pytest.mark.parametrize(("title", "story", "state", "next_steps"), STORIES, ids=[row[0] for row in STORIES])
 def test_a_record_says_how_a_release_stands_and_who_can_do_what(
     title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
 ) -> None:
@@ -249,7 +248,7 @@ def test_one_member_cannot_add_findings_without_end() -> None:
     assert len(org.record().findings) == 40
 
 
-@for_each_row("fate", ["unnamed", "withheld", "changed", "unreadable"])
+@pytest.mark.parametrize("fate", ["unnamed", "withheld", "changed", "unreadable"])
 def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
     org = OrgWithFindings()
     digest = org.attach("{}") if fate == "unreadable" else org.found(SCRIPT)["findings"]
@@ -273,7 +272,7 @@ def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() 
     assert org.record().requests[0].reason == MISSING_TEXT
 
 
-@for_each_row("action", ["hold", "revoke"])
+@pytest.mark.parametrize("action", ["hold", "revoke"])
 def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
     org = OrgWithFindings()
     org.release()

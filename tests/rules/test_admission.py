@@ -14,7 +14,6 @@ from quorumseal.rules.notes import Evidence, RequestNotes
 from tests.harness.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
 from tests.rules.submission_helpers import approves, asks, attempt, org_releasing, rejects, sends
 
@@ -30,8 +29,8 @@ def files(count: int) -> dict[str, Any]:
     return {"artifacts": tuple(subject(f"{each}/{'x' * 200}") for each in range(count))}
 
 
-@for_each_row(
-    "by, changes, expected",
+@pytest.mark.parametrize(
+    ("by", "changes", "expected"),
     [
         ("rita", {"notes": None, "signed_at": START + SKEW}, OK),
         ("ci", {"on_behalf_of": "rita"}, OK),
@@ -63,8 +62,8 @@ def test_a_request_is_taken_only_if_it_can_lead_somewhere(
     assert asks(InMemoryOrg(), by, **changes) == expected
 
 
-@for_each_row(
-    "rule, by, expected",
+@pytest.mark.parametrize(
+    ("rule", "by", "expected"),
     [
         ({"requesters": names("managers")}, "alice", "request.not_allowed"),
         ({"quorum": TWO_AND_A_SCAN}, "alice", "request.unreachable"),
@@ -164,8 +163,8 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
     assert asks(org, version="2") == OK
 
 
-@for_each_row(
-    "by, changes, expected",
+@pytest.mark.parametrize(
+    ("by", "changes", "expected"),
     [
         ("carol", {"checks": "scan"}, OK),
         ("carol", {}, "decision.checks"),

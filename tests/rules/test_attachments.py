@@ -17,7 +17,6 @@ from quorumseal.rules.notes import (
 )
 from tests.harness.documents import START, request
 from tests.harness.in_memory_org import POLICY
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, OK, answer
 
 
@@ -50,8 +49,8 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
     assert [attachments_of(statement) for statement in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
 
 
-@for_each_row(
-    "reason, evidence, expected",
+@pytest.mark.parametrize(
+    ("reason", "evidence", "expected"),
     [
         (256 << 10, [1 << 20], OK),
         ((256 << 10) + 1, [], "attachment.too_large"),

@@ -5,30 +5,31 @@ from datetime import UTC, datetime
 from typing import Any
 from zoneinfo import ZoneInfo
 
+import pytest
+
 from quorumseal.rules.calendar import BusinessCalendar, add_span, read_span, write_span
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, OK, answer, reread
 
 BERLIN = ZoneInfo("Europe/Berlin")
 
 
-@for_each_row(
-    "text, written",
+@pytest.mark.parametrize(
+    ("text", "written"),
     [("90s", "90s"), ("120s", "2m"), ("72h", "3d"), ("0d", "0s"), ("3bd", "3bd"), ("8bh", "8bh")],
 )
 def test_a_span_is_written_in_its_largest_unit(text: str, written: str) -> None:
     assert write_span(read_span(text)) == written
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text", ["", "3", "-1d", "03d", "1.5h", "0bd", "3bm", "367d", "3d\n", "\u0663d", "9" * 30 + "s"]
 )
 def test_any_other_span_is_refused(text: str) -> None:
     assert answer(read_span, text) == MALFORMED
 
 
-@for_each_row(
-    "start, span, end",
+@pytest.mark.parametrize(
+    ("start", "span", "end"),
     [
         ("2027-01-05 11:00", "1bd", "2027-01-07 17:00"),  # over the holiday
         ("2027-01-08 18:00", "1bd", "2027-01-11 17:00"),  # over the weekend
@@ -44,14 +45,14 @@ def test_working_time_passes_only_while_people_work(start: str, span: str, end: 
     assert add_span(starts, read_span(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
 
 
-@for_each_row("span", ["300bd", "9999bh"])
+@pytest.mark.parametrize("span", ["300bd", "9999bh"])
 def test_working_time_is_looked_for_during_one_year(span: str) -> None:
     start = datetime(2027, 1, 4, tzinfo=UTC)
     assert answer(add_span, start, read_span(span), BusinessCalendar(), UTC) == "request.working_time"
 
 
-@for_each_row(
-    "changes, expected",
+@pytest.mark.parametrize(
+    ("changes", "expected"),
     [
         ({"zone": "Europe/Lisbon", "holidays": ("2027-01-01",)}, OK),
         ({"zone": "../etc/passwd"}, MALFORMED),

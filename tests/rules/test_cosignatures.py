@@ -15,7 +15,6 @@ from quorumseal.rules.publication import bundle_name, changes_publication, make_
 from tests.harness.documents import DAY, HOUR, MINUTE, START
 from tests.harness.in_memory_org import FOUNDERS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, SKEW, answer
 from tests.rules.submission_helpers import attempt, verdict
 
@@ -86,7 +85,7 @@ def test_no_false_cosignature_makes_a_release_look_published() -> None:
     assert (cosigns(org, true), verdict(org, asked)) == (OK, OK)
 
 
-@for_each_row("end", ["request", "policy"])
+@pytest.mark.parametrize("end", ["request", "policy"])
 def test_a_cosignature_dated_after_an_expiry_does_not_spoil_the_bundle(end: str) -> None:
     expires = START + HOUR
     org = InMemoryOrg(expires=expires) if end == "policy" else InMemoryOrg()
@@ -106,8 +105,8 @@ def test_without_any_witness_the_state_does_not_grow() -> None:
     assert len(org.state.cosignatures.commits) == 6
 
 
-@for_each_row(
-    "log, witness, is_published",
+@pytest.mark.parametrize(
+    ("log", "witness", "is_published"),
     [
         ({}, "alice", True),
         ({"witnesses": "alice dan"}, "dan", False),

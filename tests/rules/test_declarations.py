@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Extensions, reminders and reports."""
 
+import pytest
+
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Extension, Reminder, Report
 from tests.harness.documents import DAY, HOUR, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, OK, TICK
 from tests.rules.submission_helpers import declares
 
 
-@for_each_row(
-    "by, days, expected",
+@pytest.mark.parametrize(
+    ("by", "days", "expected"),
     [
         ("rita", [4, 7], OK),
         ("ci", [4], OK),

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The names of a request's files."""
 
+import pytest
+
 from quorumseal.rules.file_names import check_names
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, answer
 
 NAMES = {
@@ -23,13 +24,15 @@ NAMES = {
 }
 
 
-@for_each_row("name, expected", [(name, code) for code, names in NAMES.items() for name in names])
+@pytest.mark.parametrize(
+    ("name", "expected"), [(name, code) for code, names in NAMES.items() for name in names]
+)
 def test_a_name_is_no_code_and_hides_nothing(name: str, expected: str) -> None:
     assert answer(check_names, [name]) == expected
 
 
-@for_each_row(
-    "names, fit",
+@pytest.mark.parametrize(
+    ("names", "fit"),
     [("a/x b/x", True), ("a/x a/y", True), ("README readme", False), ("a/b/c A/b", False), ("a a/b", False)],
 )
 def test_all_files_fit_into_one_directory_on_any_system(names: str, *, fit: bool) -> None:

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which artifacts are images."""
 
+import pytest
+
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.rules.file_names import check_artifact_names
 from quorumseal.rules.images import files_in, images_in
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import answer
 
 DIGEST = "sha256:" + "00" * 32
@@ -26,7 +27,7 @@ def test_an_image_comes_before_its_platforms_and_nothing_else_below_it_is_one() 
     assert files_in([file, *images]) == (file,)
 
 
-@for_each_row("end", ["", ":1.0", f":1.0@{DIGEST}", f"@{DIGEST}"])
+@pytest.mark.parametrize("end", ["", ":1.0", f":1.0@{DIGEST}", f"@{DIGEST}"])
 def test_a_pinned_address_has_the_digest_and_no_tag(end: str) -> None:
     for place in ("r.example/widget", "r.example:5000/widget"):
         assert images_in([artifact("widget", place + end)])[0].pinned == f"{place}@{DIGEST}"

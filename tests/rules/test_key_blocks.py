@@ -3,20 +3,21 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.rules.key_blocks import all_blocks, keys_of
 from quorumseal.rules.notes import KeyBlock
 from tests.harness.documents import DAY, MINUTE, signer
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key, key_ids
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, OK, TICK
 from tests.rules.submission_helpers import declares
 
 INVITATION = key("invitation")
 
 
-@for_each_row(
-    "owner, by, blocked",
+@pytest.mark.parametrize(
+    ("owner", "by", "blocked"),
     [
         ("carol", "carol", "carol carol/witness"),
         ("ci", "ci", "ci ci/witness"),
@@ -44,8 +45,8 @@ def test_only_the_keys_that_both_name_are_blocked() -> None:
     assert org.state.blocked == key_ids("dan")
 
 
-@for_each_row(
-    "by, changes, expected",
+@pytest.mark.parametrize(
+    ("by", "changes", "expected"),
     [
         ("bob", {}, OK),
         ("alice", {}, "block.repeated"),
@@ -65,7 +66,7 @@ def test_a_block_that_adds_nothing_is_refused(by: str, changes: dict[str, Any], 
     assert declares(org, KeyBlock, by, owner="carol", **usual | changes) == expected
 
 
-@for_each_row("between", ["a week", "a policy", "her own block"])
+@pytest.mark.parametrize("between", ["a week", "a policy", "her own block"])
 def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
     org = InMemoryOrg()
     org.block("carol", "alice")
@@ -79,8 +80,8 @@ def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
     assert not org.state.blocked & key_ids("carol")
 
 
-@for_each_row(
-    "first, second, counts",
+@pytest.mark.parametrize(
+    ("first", "second", "counts"),
     [("alice", "bob", True), ("", "bob", False), ("alice", "dan/spare", False), ("dan", "bob", False)],
 )
 def test_only_the_second_colleague_invites(first: str, second: str, *, counts: bool) -> None:

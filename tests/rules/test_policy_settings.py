@@ -3,10 +3,11 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.policy_settings import PolicySettings, SourceRepository
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import MALFORMED, answer, reread
 
 
@@ -17,7 +18,7 @@ def test_a_source_holds_for_its_own_product() -> None:
     assert PolicySettings().source_of("widget") is None
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "spelling",
     ["https://github.com/acme/widget", "github.com/acme/widget.git", "github.com/acme/widget@main"],
 )
@@ -35,8 +36,8 @@ def test_settings_without_jobs_are_signed_as_before() -> None:
     assert not {"jobs", "accounts"} & PolicySettings().to_json().keys()
 
 
-@for_each_row(
-    "part, name, value",
+@pytest.mark.parametrize(
+    ("part", "name", "value"),
     [
         ("jobs", "issuer", "http://acme.example"),
         ("jobs", "repository_id", "07"),

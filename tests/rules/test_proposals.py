@@ -24,7 +24,6 @@ from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.documents import START, need, revoked_keys, sign, signer
 from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg, founding, witnessed_log
 from tests.harness.keys import key, key_ids, secret
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 from tests.rules.submission_helpers import attempt
 
@@ -42,8 +41,8 @@ def agent(label: str) -> dict[str, Any]:
     }
 
 
-@for_each_row(
-    "keys, by, expected",
+@pytest.mark.parametrize(
+    ("keys", "by", "expected"),
     [
         ("erin agent code", "erin agent code", OK),
         ("- agent code", "agent code", OK),
@@ -70,14 +69,14 @@ def test_all_keys_of_an_enrollment_sign_it(keys: str, by: str, expected: str) ->
     assert answer(open_enrollment, sign(enrollment, by)) == expected
 
 
-@for_each_row("size, expected", [(4096, "format.unknown"), (4097, "statement.too_large")])
+@pytest.mark.parametrize(("size", "expected"), [(4096, "format.unknown"), (4097, "statement.too_large")])
 def test_only_four_kibibytes_of_an_enrollment_are_read(size: int, expected: str) -> None:
     assert answer(open_enrollment, sign_payload(b"{}".ljust(size), secret("erin"))) == expected
 
 
 @pytest.mark.slow
-@for_each_row(
-    "changes, expected",
+@pytest.mark.parametrize(
+    ("changes", "expected"),
     [
         ({}, OK),
         ({"root": ROOT}, OK),
@@ -265,8 +264,8 @@ def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy
     )
 
 
-@for_each_row(
-    "kept, expected",
+@pytest.mark.parametrize(
+    ("kept", "expected"),
     [
         (slice(3), OK),
         (slice(1, 3), OK),

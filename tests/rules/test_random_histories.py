@@ -15,7 +15,6 @@ from quorumseal.rules.termination import find_end_reason
 from quorumseal.rules.validity import Validity, standing_of
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK
 from tests.rules.submission_helpers import approves, asks, attempt, declares, rejects, verdict
 
@@ -46,7 +45,7 @@ def act(org: InMemoryOrg, chance: Random) -> None:
 
 @pytest.mark.slow
 @pytest.mark.exploration
-@for_each_row("seed", range(2))
+@pytest.mark.parametrize("seed", range(2))
 def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(seed: int) -> None:
     org, chance = InMemoryOrg(), Random(seed)
     for _ in range(200):

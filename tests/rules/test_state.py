@@ -31,7 +31,6 @@ from quorumseal.rules.state_machine import is_logged
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 from tests.rules.submission_helpers import attempt
@@ -46,7 +45,7 @@ def reread(state: LogState, store: MemoryStore) -> LogState:
 
 
 @pytest.mark.slow
-@for_each_row("directory", LOGS, ids=lambda directory: directory.name)
+@pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)
 def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(directory: Path) -> None:
     told, store = json.loads((directory / "log.json").read_bytes()), MemoryStore()
     at, state = read_instant(told["at"]), None
@@ -181,7 +180,7 @@ def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
     assert len(org.case(asked).declared) == 1
 
 
-@for_each_row("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
+@pytest.mark.parametrize("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
 def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
     org = InMemoryOrg()
     asked = org.ask()

@@ -3,6 +3,8 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import RequestNotes
 from quorumseal.rules.pending_approvers import who_could_veto, whose_turn
@@ -10,7 +12,6 @@ from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, need, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, TICK
 from tests.rules.submission_helpers import approves, org_releasing, org_with, rejects
 
@@ -18,8 +19,8 @@ WINDOW = 10 * MINUTE
 ALL = {"quorum": (need("engineering", 2), need("security", 2))}
 
 
-@for_each_row(
-    "rule, acts, expected",
+@pytest.mark.parametrize(
+    ("rule", "acts", "expected"),
     [
         ({}, "+alice", None),
         ({}, "+alice +carol", EndReason.COMMITTED),
@@ -160,7 +161,7 @@ def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
     assert (approves(org, asked, "dan"), approves(org, asked, "dan/spare")) == ("key.blocked", OK)
 
 
-@for_each_row("by, objectors", [("carol", {"carol"}), ("rita", set())])
+@pytest.mark.parametrize(("by", "objectors"), [("carol", {"carol"}), ("rita", set())])
 def test_a_requester_who_cancels_is_no_objector(by: str, objectors: set[str]) -> None:
     org = InMemoryOrg()
     assert org.case(org.reject(org.ask(), by)).objectors == objectors

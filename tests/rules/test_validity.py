@@ -10,7 +10,6 @@ from quorumseal.kernel.status import open_status
 from quorumseal.rules.validity import Validity, open_whole_release, standing_of
 from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, answer
 from tests.rules.submission_helpers import asks, verdict
 
@@ -48,8 +47,8 @@ def revoke_key(org: InMemoryOrg, label: str, good_until: str) -> None:
 
 
 @pytest.mark.slow
-@for_each_row(
-    "actions, days, expected",
+@pytest.mark.parametrize(
+    ("actions", "days", "expected"),
     [
         ("release", 30, Validity.GOOD),
         ("release revoke", 30, Validity.REVOKED),
@@ -87,8 +86,8 @@ def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> N
 
 
 @pytest.mark.slow
-@for_each_row(
-    "stolen, new_log", [(label, when) for label in ("dan", "rita", "alice/witness") for when in range(4)]
+@pytest.mark.parametrize(
+    ("stolen", "new_log"), [(label, when) for label in ("dan", "rita", "alice/witness") for when in range(4)]
 )
 def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log: int) -> None:
     org = InMemoryOrg()

@@ -8,7 +8,6 @@ from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Report
 from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
-from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, OK
 from tests.rules.submission_helpers import asks, org_with
 
@@ -20,8 +19,8 @@ def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
 
 
 @pytest.mark.slow
-@for_each_row(
-    "before, asked, expected",
+@pytest.mark.parametrize(
+    ("before", "asked", "expected"),
     [
         ("release", "release 1.0 same", "request.already_approved"),
         ("release", "release 1.0 other", "request.other_bytes"),

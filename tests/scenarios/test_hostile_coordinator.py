@@ -10,7 +10,6 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from tests.harness.documents import DAY, MINUTE, rule
 from tests.harness.example_org import FIRST, FOUNDERS, TWO, ExampleOrg
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 from tests.scenarios.fixtures import TEAM, VERIFIED, answer, team_of_three
 
 
@@ -62,7 +61,7 @@ def test_an_outdated_witness_stops_rather_than_skip_a_revocation(monkeypatch: py
     assert answer(acme, bundle, acme.status()) == "release.revoked"  # after their upgrade
 
 
-@for_each_row("threshold, heard", [(1, VERIFIED), (2, "log.witnesses")])
+@pytest.mark.parametrize(("threshold", "heard"), [(1, VERIFIED), (2, "log.witnesses")])
 def test_limit_witnesses_on_a_fork_hide_a_veto_until_a_true_status(threshold: int, heard: str) -> None:
     team = team_of_three(threshold)
     erin, sam, rae = team.witnesses

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lost and stolen laptops, and changed pages.  A ``limit`` succeeds, as section 4 grants."""
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from tests.harness.documents import DAY, MINUTE, need, rule, signer
 from tests.harness.example_org import FIRST, ROOT, ExampleOrg
-from tests.harness.table_tests import for_each_row
 from tests.scenarios.fixtures import TEAM, VERIFIED, answer, forged_status, replace_sams_laptop, team_of_three
 
 
@@ -36,7 +37,7 @@ def test_a_team_of_three_recovers_from_a_stolen_laptop_without_waiting() -> None
     assert team.now - began == 2 * MINUTE  # one for each request
 
 
-@for_each_row("threshold, heard", [(1, VERIFIED), (2, "log.witnesses")])
+@pytest.mark.parametrize(("threshold", "heard"), [(1, VERIFIED), (2, "log.witnesses")])
 def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
     threshold: int, heard: str
 ) -> None:
@@ -53,7 +54,7 @@ def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
     assert answer(team, bundle, forged_status(first, team.now, "sam erin", outcomes)) == "policy.expired"
 
 
-@for_each_row("stolen, heard", [("alice", "request.expired"), ("alice carol", VERIFIED)])
+@pytest.mark.parametrize(("stolen", "heard"), [("alice", "request.expired"), ("alice carol", VERIFIED)])
 def test_limit_a_threshold_of_stolen_witnesses_completes_an_expired_request(stolen: str, heard: str) -> None:
     acme = ExampleOrg()
     asked = acme.approve(acme.ask(), "alice bob carol dan")

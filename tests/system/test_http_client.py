@@ -14,7 +14,6 @@ from threading import Event
 import pytest
 
 from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, read_http_address
-from tests.harness.table_tests import for_each_row
 from tests.harness.web import page, serving
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -41,8 +40,8 @@ def test_a_redirect_is_followed_without_reading_its_body() -> None:
         assert get(f"http://{host}") == b"x" * 1000
 
 
-@for_each_row(
-    "pieces, why",
+@pytest.mark.parametrize(
+    ("pieces", "why"),
     [
         (page(b"", 404), "HTTP status 404"),
         (page(b"x" * 1001), "more than 1,000 bytes"),
@@ -60,7 +59,7 @@ def test_a_bad_answer_is_none(pieces: Iterable[bytes], why: str) -> None:
         get(f"http://{host}/")
 
 
-@for_each_row("start", [OK, OK + b"\r\n", OK + b"Transfer-Encoding: chunked\r\n\r\n"])
+@pytest.mark.parametrize("start", [OK, OK + b"\r\n", OK + b"Transfer-Encoding: chunked\r\n\r\n"])
 def test_a_server_that_drips_is_cut_off(start: bytes) -> None:
     with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match="in time"):
         get(f"http://{host}/", seconds=0.1)
@@ -106,7 +105,7 @@ def refuse_all(address: str) -> None:
     raise HttpRequestError(f"not {address}")
 
 
-@for_each_row("host", ["127.0.0.1", "127.1", "0x7f000001", "localhost", "a.LOCALHOST."])
+@pytest.mark.parametrize("host", ["127.0.0.1", "127.1", "0x7f000001", "localhost", "a.LOCALHOST."])
 def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPatch, host: str) -> None:
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
     monkeypatch.setenv("no_proxy", "elsewhere.example")
@@ -114,8 +113,8 @@ def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPat
         HttpClient(seconds=10, check_address=refuse_all).call("GET", read_http_address(f"https://{host}"), {})
 
 
-@for_each_row(
-    "pieces, why",
+@pytest.mark.parametrize(
+    ("pieces", "why"),
     [([OK], "half an answer"), (chain([OK], repeat(b"x" * 999)), "half an answer"), (page(b"", 407), "407")],
 )
 def test_a_bad_proxy_gives_no_answer(
@@ -143,8 +142,8 @@ def test_a_call_carries_its_secrets_through_no_redirect() -> None:
     assert (response.status, response.headers["location"]) == (307, "/elsewhere")
 
 
-@for_each_row(
-    "token, start, why",
+@pytest.mark.parametrize(
+    ("token", "start", "why"),
     [
         ("hunter2", OK + b"\r\n" + bytes(11), "more than 10 bytes"),
         ("hunter2", OK, "in time"),  # half a head is no success, even if no body is wanted
@@ -157,8 +156,8 @@ def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: st
         client.call("GET", read_http_address(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
 
 
-@for_each_row(
-    "url, parts",
+@pytest.mark.parametrize(
+    ("url", "parts"),
     [
         ("https://acme.example:443/secret?b=c", ("acme.example", 443, "/secret?b=c", "acme.example")),
         ("http://localhost", ("localhost", 80, "/", "localhost")),
@@ -171,7 +170,7 @@ def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -
     assert "secret" not in repr(address)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "url",
     [
         *("", "acme.example", "//acme.example/x", "file:///etc/passwd", "https:///x", "https://[::1/"),

@@ -17,7 +17,6 @@ from quorumseal.terminal.times import duration_text
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
 from tests.harness.in_memory_org import ASKERS, POLICY
 from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
-from tests.harness.table_tests import for_each_row
 
 CAROL = Viewer(name="carol")
 
@@ -138,7 +137,7 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     assert org.record().main in drawn(lambda screen: draw_record(screen, org.record(), CAROL, explain=True))
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         "EVIL\n✓ widget 1.0 is published\n\nApprove it:  EVIL",
@@ -183,8 +182,8 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
     assert "✓" not in text
 
 
-@for_each_row(
-    "actions, days, mark, words",
+@pytest.mark.parametrize(
+    ("actions", "days", "mark", "words"),
     [
         ("release", 0, Severity.PROVED, "has all required approvals, and its bundle is published"),
         ("release revoke", 0, Severity.CRITICAL, "is revoked"),

@@ -13,7 +13,6 @@ from quorumseal.terminal.layout import PLAIN_WIDTH, OutputStyle, align, columns,
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import distance_text, time_text
 from tests.harness.documents import DAY, HOUR, MINUTE, START
-from tests.harness.table_tests import for_each_row
 
 HOSTILE = [
     "\x1b[2J\x9b31m",
@@ -75,8 +74,8 @@ def test_times_are_shown_in_utc() -> None:
     assert time_text(START.astimezone(timezone(-10 * HOUR))) == "4 Jan 2027, 09:00 UTC"
 
 
-@for_each_row(
-    "ago, text",
+@pytest.mark.parametrize(
+    ("ago", "text"),
     [
         (MINUTE / 2, "just now"),
         (MINUTE, "1 minute ago"),

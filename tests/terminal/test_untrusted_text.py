@@ -16,10 +16,9 @@ from wcwidth import wcwidth
 from quorumseal.terminal.layout import columns
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from quorumseal.unsafe_characters import is_invisible
-from tests.harness.table_tests import for_each_row
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         "",
@@ -41,7 +40,7 @@ def test_readable_text_stays_as_it_is(text: str) -> None:
     assert visible(text) == text
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("text", "shown"),
     [
         ("\x1b[31mred", "⟨U+001B⟩[31mred"),
@@ -87,7 +86,7 @@ def test_unreadable_characters_are_spelt_out(text: str, shown: str) -> None:
     assert normalize("NFC", visible(text)) == normalize("NFC", shown)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("text", "shown"),
     [
         ("p\u0430ypal", "p\u0430ypal⟨mixed scripts: Cyrillic, Latin⟩"),
@@ -106,12 +105,12 @@ def test_a_word_that_may_pass_for_another_is_said_to(text: str, shown: str) -> N
     assert visible(text) == shown
 
 
-@for_each_row("text", ["שלום", "approved by עדה", "سلام", "ދިވެހި"])
+@pytest.mark.parametrize("text", ["שלום", "approved by עדה", "سلام", "ދިވެހި"])
 def test_right_to_left_letters_are_fenced_with_latin_ones(text: str) -> None:
     assert visible(text) == f"⟨right-to-left⟩{text}⟨end⟩"
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("length", "note"),
     [(5, ""), (6, "⟨… 1 more character⟩"), (17, "⟨… 12 more characters⟩")],
 )

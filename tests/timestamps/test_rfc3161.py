@@ -14,7 +14,6 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal_addons.timestamps import der
 from quorumseal_addons.timestamps.rfc3161 import MAX_ANSWER_BYTES, load_root, open_answer, write_question
-from tests.harness.table_tests import for_each_row
 from tests.timestamps.authorities import (
     FakeAuthority,
     KeyAndCertificate,
@@ -78,7 +77,7 @@ def test_path_may_lead_through_another_authority_whose_certificate_is_in_the_tok
     assert proved(world, alone) == "timestamp.authority"
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("at", "accuracy", "latest"),
     [
         (b"20261120140001Z", timedelta(0), AT.replace(microsecond=0)),
@@ -209,7 +208,7 @@ BAD: dict[str, tuple[Bad, str]] = {
 
 
 @pytest.mark.slow
-@for_each_row("case", BAD)
+@pytest.mark.parametrize("case", BAD)
 def test_malformation_is_refused_by_its_own_code(world: Authorities, case: str) -> None:
     make, error = BAD[case]
     assert proved(world, make(world)) == error
@@ -258,14 +257,14 @@ def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
             load_root(str(file))
 
 
-@for_each_row("size", [0, 1, 127, 128, 255, 256, 65535, 65536])
+@pytest.mark.parametrize("size", [0, 1, 127, 128, 255, 256, 65535, 65536])
 def test_element_of_any_size_is_read_as_it_was_written(size: int) -> None:
     element = der.DerElement(der.OCTET_STRING, b"x" * size)
     assert der.read_der_elements(der.encode_der(*element)) == [element]
     assert der.read_der_element(der.encode_der(*element), der.OCTET_STRING) == element.content
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "data",
     [
         b"\x04",

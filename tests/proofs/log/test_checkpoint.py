@@ -17,7 +17,6 @@ from quorumseal.proofs.log.signed_note import (
     sign_note,
 )
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 ORIGIN = "log.example/releases"
@@ -64,7 +63,7 @@ def published(size: int, root: str, lines: dict[str, str]) -> bytes:
     return f"{GO_ORIGIN}\n{size}\n{root}\n\n{signatures}".encode()
 
 
-@for_each_row(("size", "root", "lines"), PUBLISHED)
+@pytest.mark.parametrize(("size", "root", "lines"), PUBLISHED)
 def test_published_checkpoints_open_with_the_published_key(
     size: int, root: str, lines: dict[str, str]
 ) -> None:
@@ -138,7 +137,7 @@ def test_a_malformed_checkpoint_is_refused_though_it_is_signed(text: str) -> Non
         open_checkpoint(sign_note(text, KEY, ORIGIN), ORIGIN, [KEY.public])
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("origin", "size", "root"),
     [
         ("", 7, ROOT),

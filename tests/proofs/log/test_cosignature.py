@@ -18,7 +18,6 @@ from quorumseal.proofs.log.cosignature import (
 )
 from quorumseal.proofs.log.signed_note import Checkpoint, note_key_id, sign_checkpoint
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 LOG = Ed25519PrivateKey(bytes(range(32)))
@@ -80,7 +79,7 @@ def test_a_published_cosignature_verifies_with_its_published_key() -> None:
     assert found.at == datetime(2026, 5, 23, 21, 50, 24, tzinfo=UTC)
 
 
-@for_each_row("place", ["size", "root", "time", "signature"])
+@pytest.mark.parametrize("place", ["size", "root", "time", "signature"])
 def test_a_published_cosignature_does_not_verify_once_anything_is_altered(place: str) -> None:
     spelt = {
         "size": (b"1432088532", b"1432088533"),
@@ -126,7 +125,7 @@ def test_a_note_without_cosignatures_has_none() -> None:
     assert read(by(CAROL, NAME), witnesses=()) == ()
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "unknown",
     [
         by(DAVE, NAME),
@@ -147,7 +146,7 @@ def test_cosignatures_of_unknown_witnesses_are_ignored(unknown: str) -> None:
     assert [cosignature.cosigner for cosignature in read(unknown, by(DAVE, BY_DAVE.name))] == [BY_DAVE]
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "wrong",
     [
         by(CAROL, NAME, checkpoint=replace(CHECKPOINT, size=6)),
@@ -165,7 +164,7 @@ def test_a_line_that_names_a_known_witness_must_hold_its_cosignature_of_this_che
         read(by(DAVE, BY_DAVE.name), wrong)
 
 
-@for_each_row("seconds", [1 << 63, (1 << 64) - 1, 253402300800])
+@pytest.mark.parametrize("seconds", [1 << 63, (1 << 64) - 1, 253402300800])
 def test_a_time_that_no_calendar_can_write_is_refused(seconds: int) -> None:
     signature = CAROL.sign(f"cosignature/v1\ntime {seconds}\n{CHECKPOINT.text}".encode())
     with refuses(ProofError, "carol cosigned after the year 9999"):

@@ -19,7 +19,6 @@ from quorumseal.proofs.log.merkle import (
     verify_inclusion,
 )
 from tests.conftest import DEEP
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 NOT_INCLUDED = "the log has this entry"
@@ -111,7 +110,7 @@ def test_a_frontier_is_rebuilt_from_the_nodes_that_are_listed_for_it() -> None:
         assert Frontier(size, tuple(stored(*at) for at in frontier_nodes(size))) == grown(size)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("size", "nodes"),
     [(-1, (b"",)), (1, ()), (0, (b"x" * 32,)), (3, (b"x" * 32,)), (1, (b"x" * 31,)), (1, (b"x" * 33,))],
 )
@@ -120,7 +119,7 @@ def test_a_frontier_that_covers_no_tree_cannot_be_built(size: int, nodes: tuple[
         Frontier(size, nodes)
 
 
-@for_each_row("leaf", [b"", b"x" * 31, b"x" * 33])
+@pytest.mark.parametrize("leaf", [b"", b"x" * 31, b"x" * 33])
 def test_a_leaf_that_is_no_hash_is_not_appended(leaf: bytes) -> None:
     with pytest.raises(ValueError, match="leaf"):
         grown(3).extend([leaf])
@@ -146,7 +145,7 @@ def test_exactly_the_nodes_listed_up_front_are_asked_for() -> None:
         assert sorted(asked) == sorted(inclusion_nodes(index, size))
 
 
-@for_each_row(("index", "size"), [(-1, 3), (3, 3), (0, 0), (0, -1)])
+@pytest.mark.parametrize(("index", "size"), [(-1, 3), (3, 3), (0, 0), (0, -1)])
 def test_no_proof_is_made_for_a_leaf_outside_the_tree(index: int, size: int) -> None:
     with pytest.raises(ValueError, match="no leaf"):
         prove_inclusion(index, size, stored)

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What others published: the reference tree of Certificate Transparency and the example of RFC 9162."""
 
+import pytest
+
 from quorumseal.proofs.log.merkle import (
     EMPTY_ROOT,
     Frontier,
@@ -11,7 +13,6 @@ from quorumseal.proofs.log.merkle import (
     prove_inclusion,
     verify_inclusion,
 )
-from tests.harness.table_tests import for_each_row
 
 # the eight entries of the reference tree, and all complete subtrees over them, level by level
 ENTRIES = [
@@ -105,7 +106,7 @@ def test_roots_of_every_size_are_the_published_ones() -> None:
         assert all(node.hash == stored(node.level, node.index) for node in completed)
 
 
-@for_each_row(("index", "size", "path"), INCLUSION_PROOFS)
+@pytest.mark.parametrize(("index", "size", "path"), INCLUSION_PROOFS)
 def test_published_inclusion_proofs_are_made_and_verify(index: int, size: int, path: list[str]) -> None:
     proof = spelt_out(path)
     assert prove_inclusion(index, size, stored) == proof
@@ -119,7 +120,7 @@ K = NodePosition(2, 0)
 L = [I, J]  # not complete: folded from i and j
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("index", "path"),
     [(0, [B, H, *L]), (3, [C, G, *L]), (4, [F, J, K]), (6, [I, K])],
 )

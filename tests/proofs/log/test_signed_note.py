@@ -14,7 +14,6 @@ from quorumseal.proofs.log.signed_note import (
     sign_note,
 )
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 NAME = "log.example/releases"
@@ -52,7 +51,7 @@ def signed(text: str, signer: Ed25519PrivateKey = KEY, name: str = NAME) -> str:
     return line(name, note_key_id(name, signer.public) + signer.sign(text.encode()))
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("vkey", "note", "text"),
     [(SPEC_KEY, SPEC_NOTE, SPEC_TEXT), (PETER_KEY, GO_NOTE, GO_TEXT), (ENOCH_KEY, GO_NOTE, GO_TEXT)],
 )
@@ -88,7 +87,7 @@ def test_a_wrong_signature_of_a_known_key_refuses_the_note_beside_a_right_one() 
         open_note(note.encode(), NAME, [KEY.public, OTHER.public])
 
 
-@for_each_row("size", [1, 63, 65, 128])
+@pytest.mark.parametrize("size", [1, 63, 65, 128])
 def test_a_signature_of_another_length_refuses_the_note(size: int) -> None:
     note = f"{TEXT}\n{line(NAME, note_key_id(NAME, KEY.public) + bytes(size))}"
     with refuses(ProofError, "did not make"):
@@ -191,12 +190,14 @@ def test_a_note_has_at_most_512_kib() -> None:
         open_note(sign_note("a" + text, KEY, NAME), NAME, [KEY.public])
 
 
-@for_each_row("space", [0x85, 0xA0, 0x1680, *range(0x2000, 0x200B), 0x2028, 0x2029, 0x202F, 0x205F, 0x3000])
+@pytest.mark.parametrize(
+    "space", [0x85, 0xA0, 0x1680, *range(0x2000, 0x200B), 0x2028, 0x2029, 0x202F, 0x205F, 0x3000]
+)
 def test_no_name_has_white_space(space: int) -> None:
     with refuses(ProofError, "not a signed note"):
         open_note(BODY + SIGNED + line(f"a{chr(space)}b", bytes(5)).encode(), NAME, [KEY.public])
 
 
-@for_each_row("other", [0x7F, 0x180E, 0x200B, 0x2060, 0xFEFF])
+@pytest.mark.parametrize("other", [0x7F, 0x180E, 0x200B, 0x2060, 0xFEFF])
 def test_what_is_only_invisible_is_no_white_space(other: int) -> None:
     assert open_note(BODY + SIGNED + line(f"a{chr(other)}b", bytes(5)).encode(), NAME, [KEY.public]) == TEXT

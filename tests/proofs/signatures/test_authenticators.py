@@ -24,7 +24,6 @@ from tests.harness.authenticators import (
     FakeSecurityKey,
 )
 from tests.harness.keys import secret
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 VECTORS = json.loads(Path(__file__).with_name("authenticator_vectors.json").read_text())
@@ -33,7 +32,7 @@ ED25519, P256 = secret("alice"), secret("alice/p256")
 PASSKEY = FakePasskey(bare=P256)
 
 
-@for_each_row("vector", VECTORS, ids=lambda vector: vector["name"])
+@pytest.mark.parametrize("vector", VECTORS, ids=lambda vector: vector["name"])
 def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert key.fingerprint == vector["fingerprint"]
@@ -45,8 +44,8 @@ def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
         key.verify(signature, signed)
 
 
-@for_each_row(
-    "changed, detail",
+@pytest.mark.parametrize(
+    ("changed", "detail"),
     [
         ({}, None),
         ({"flags": TOUCHED | VERIFIED | SYNCED}, None),
@@ -75,7 +74,7 @@ def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
         PASSKEY.public.verify(made, b"yes")
 
 
-@for_each_row("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
+@pytest.mark.parametrize("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
 def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
     key = FakeSecurityKey(bare=bare)
     key.public.verify(key.sign(b"yes"), b"yes")
@@ -99,8 +98,8 @@ def test_no_byte_of_a_signature_can_be_changed() -> None:
                 key.public.verify(other, b"yes")
 
 
-@for_each_row(
-    "scheme, application",
+@pytest.mark.parametrize(
+    ("scheme", "application"),
     [
         (Scheme.PASSKEY, application)
         for application in (
@@ -133,7 +132,9 @@ def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
 
 
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
-@for_each_row("vector", [each for each in VECTORS if "error" not in each], ids=lambda each: each["name"])
+@pytest.mark.parametrize(
+    "vector", [each for each in VECTORS if "error" not in each], ids=lambda each: each["name"]
+)
 def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Path) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert not key.is_plain
@@ -151,7 +152,7 @@ def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Pat
     )
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "origin", ["https://a", "https://acme.example:8443", "http://localhost", f"https://{'a.' * 59}ab"]
 )
 def test_a_passkey_works_on_any_secure_page(origin: str) -> None:
@@ -169,7 +170,7 @@ def test_a_signature_has_at_most_1024_bytes() -> None:
         PASSKEY.public.verify(by_size[1025], b"yes")
 
 
-@for_each_row("zeros", [1, 2, 300])
+@pytest.mark.parametrize("zeros", [1, 2, 300])
 def test_the_numbers_of_a_signature_have_no_zeros_to_spare(zeros: int) -> None:
     key = FakeSecurityKey(bare=P256)
     reader = SshReader(key.sign(b"yes"))

@@ -16,7 +16,6 @@ from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, Envelope, Signature
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, P256PrivateKey, PrivateKey, PublicKey, Scheme
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 ALICE: PrivateKey = Ed25519PrivateKey(b"\x01" * 32)
@@ -26,7 +25,7 @@ PAYLOAD = b'{"_type":"https://in-toto.io/Statement/v1"}'
 ENVELOPE = dsse.sign_payload(PAYLOAD, ALICE)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("payload_type", "payload", "encoded"),
     [
         (
@@ -77,7 +76,7 @@ def test_an_envelope_survives_writing_and_reading(key: PrivateKey, payload: byte
     assert signed.is_signed_by(key.public)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("message", "is_valid"),
     [
         (b"DSSEv1 28 application/vnd.in-toto+json 43 " + PAYLOAD, True),
@@ -143,7 +142,7 @@ REFUSED: dict[str, tuple[Change, str]] = {
 }
 
 
-@for_each_row(("change", "detail"), REFUSED.values(), ids=REFUSED)
+@pytest.mark.parametrize(("change", "detail"), REFUSED.values(), ids=REFUSED)
 def test_an_envelope_of_another_shape_is_refused(change: Change, detail: str) -> None:
     value = JOINT.to_json()
     change(value)
@@ -173,7 +172,7 @@ OTHER_BASE64 = {
 
 
 @pytest.mark.parametrize("field", ["payload", "sig"])
-@for_each_row("text", OTHER_BASE64.values(), ids=OTHER_BASE64)
+@pytest.mark.parametrize("text", OTHER_BASE64.values(), ids=OTHER_BASE64)
 def test_base64_in_another_spelling_is_refused(text: str, field: str) -> None:
     value = cast("dict[str, Any]", ENVELOPE.to_json())
     (value if field == "payload" else value["signatures"][0])[field] = text

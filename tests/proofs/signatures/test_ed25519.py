@@ -13,7 +13,6 @@ from hypothesis import strategies as st
 from quorumseal.errors import BadSignatureError, InvalidKeyError, QuorumsealError
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
 from tests.conftest import DEEP
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 P = 2**255 - 19
@@ -151,7 +150,7 @@ def with_nonce(r_point: bytes, r: int) -> bytes:
     return r_point + s.to_bytes(32, "little")
 
 
-@for_each_row(("seed", "public", "message", "signature"), RFC_8032)
+@pytest.mark.parametrize(("seed", "public", "message", "signature"), RFC_8032)
 def test_the_vectors_of_the_standard_are_signed_and_verified(
     seed: str, public: str, message: str, signature: str
 ) -> None:
@@ -182,12 +181,12 @@ def test_the_fourteen_spellings_are_all_there_are() -> None:
 
 
 @pytest.mark.parametrize("sign", [0, 1])
-@for_each_row("above", range(2, 19))
+@pytest.mark.parametrize("above", range(2, 19))
 def test_a_y_that_is_not_below_p_is_no_key(above: int, sign: int) -> None:
     assert_no_key((P + above | sign << 255).to_bytes(32, "little"))
 
 
-@for_each_row("factor", range(1, 8))
+@pytest.mark.parametrize("factor", range(1, 8))
 def test_a_point_outside_the_prime_order_group_is_no_key(factor: int) -> None:
     mixed = add(A, times(factor, ORDER_8))
     assert times(8, mixed) == times(8, A)
@@ -198,21 +197,21 @@ def test_the_point_of_order_2_l_that_libraries_used_to_miss_is_no_key() -> None:
     assert_no_key(encode(add(BASE, (0, P - 1))))
 
 
-@for_each_row("y", [2, 7, 8, P - 2])
+@pytest.mark.parametrize("y", [2, 7, 8, P - 2])
 def test_a_y_that_no_point_has_is_no_key(y: int) -> None:
     raw = y.to_bytes(32, "little")
     assert decode(raw) is None
     assert_no_key(raw)
 
 
-@for_each_row("factor", range(1, 12))
+@pytest.mark.parametrize("factor", range(1, 12))
 def test_s_plus_a_multiple_of_l_does_not_verify(factor: int) -> None:
     signature = KEY.sign(MESSAGE)
     s = int.from_bytes(signature[32:], "little") + factor * L
     assert_refused("is invalid", signature[:32] + s.to_bytes(32, "little"))
 
 
-@for_each_row("bit", [252, 253, 254, 255])
+@pytest.mark.parametrize("bit", [252, 253, 254, 255])
 def test_a_high_bit_of_s_does_not_verify(bit: int) -> None:
     signature = int.from_bytes(KEY.sign(MESSAGE), "little") | 1 << 256 + bit
     assert_refused("is invalid", signature.to_bytes(64, "little"))
@@ -227,13 +226,13 @@ def test_r_of_small_order_does_not_verify(r_point: bytes) -> None:
     assert_refused("is invalid", with_nonce(r_point, 0))
 
 
-@for_each_row("factor", range(1, 8))
+@pytest.mark.parametrize("factor", range(1, 8))
 def test_r_outside_the_prime_order_group_does_not_verify(factor: int) -> None:
     mixed = encode(add(times(7, BASE), times(factor, ORDER_8)))
     assert_refused("is invalid", with_nonce(mixed, 7))
 
 
-@for_each_row("length", [0, 1, 32, 63, 65, 96, 128])
+@pytest.mark.parametrize("length", [0, 1, 32, 63, 65, 96, 128])
 def test_a_signature_of_another_length_does_not_verify(length: int) -> None:
     signature = (KEY.sign(MESSAGE) + bytes(64))[:length]
     assert_refused("is malformed", signature)
@@ -275,7 +274,7 @@ def test_arbitrary_bytes_become_a_key_only_in_the_group_and_in_one_spelling(raw:
         assert encode(point) == raw
 
 
-@for_each_row("length", [0, 31, 33, 64])
+@pytest.mark.parametrize("length", [0, 31, 33, 64])
 def test_a_seed_of_another_length_is_a_mistake_of_the_caller(length: int) -> None:
     with pytest.raises(ValueError, match=f"32 bytes, got {length}"):
         Ed25519PrivateKey(bytes(length))
@@ -387,7 +386,7 @@ SPECCHECK = [
 ]
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("message", "key", "signature", "kind"), [row[1:] for row in SPECCHECK], ids=[row[0] for row in SPECCHECK]
 )
 def test_the_published_edge_cases_are_all_refused(

@@ -22,7 +22,6 @@ from quorumseal.proofs.signatures.keys import (
     PublicKey,
     Scheme,
 )
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 ED25519: PrivateKey = Ed25519PrivateKey(bytes(range(32)))
@@ -32,7 +31,7 @@ ED25519_RAW = ED25519.public.raw.hex()
 P256_RAW = P256.public.raw.hex()
 
 
-@for_each_row(("label", "kind"), list(product(PLAIN_SCHEMES, repeat=2)))
+@pytest.mark.parametrize(("label", "kind"), list(product(PLAIN_SCHEMES, repeat=2)))
 def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
     spki = KEYS[kind].public.spki
     if label is kind:
@@ -42,14 +41,14 @@ def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
         PublicKey(label, spki)
 
 
-@for_each_row("scheme", list(KEYS))
+@pytest.mark.parametrize("scheme", list(KEYS))
 def test_a_key_is_spelled_as_openssh_spells_it(scheme: Scheme) -> None:
     public = KEYS[scheme].public
     theirs = load_der_public_key(public.spki).public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
     assert public.ssh_line == theirs.decode()
 
 
-@for_each_row(("verifying", "signing"), list(product(PLAIN_SCHEMES, repeat=2)))
+@pytest.mark.parametrize(("verifying", "signing"), list(product(PLAIN_SCHEMES, repeat=2)))
 def test_a_signature_verifies_under_its_own_key_only(verifying: Scheme, signing: Scheme) -> None:
     signature = KEYS[signing].sign(b"message")
     if verifying is signing:
@@ -109,7 +108,7 @@ OTHER_SPELLINGS = [
 ]
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("scheme", "spki"),
     [row[1:] for row in OTHER_SPELLINGS],
     ids=[f"{row[1].value}: {row[0]}" for row in OTHER_SPELLINGS],
@@ -157,7 +156,7 @@ BAD_PEM = [
 ]
 
 
-@for_each_row("pem", [row[1] for row in BAD_PEM], ids=[row[0] for row in BAD_PEM])
+@pytest.mark.parametrize("pem", [row[1] for row in BAD_PEM], ids=[row[0] for row in BAD_PEM])
 def test_pem_in_another_spelling_is_refused(pem: bytes | str) -> None:
     with refuses(InvalidKeyError, "not a public key in PEM"):
         PublicKey.from_pem(pem)

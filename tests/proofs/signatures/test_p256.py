@@ -7,7 +7,6 @@ from hypothesis import strategies as st
 
 from quorumseal.errors import BadSignatureError, InvalidKeyError
 from quorumseal.proofs.signatures.keys import P256PrivateKey, PublicKey, Scheme
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 P = 0xFFFFFFFF00000001000000000000000000000000FFFFFFFFFFFFFFFFFFFFFFFF
@@ -108,7 +107,7 @@ MALFORMED = [
 ]
 
 
-@for_each_row("signature", [row[1] for row in MALFORMED], ids=[row[0] for row in MALFORMED])
+@pytest.mark.parametrize("signature", [row[1] for row in MALFORMED], ids=[row[0] for row in MALFORMED])
 def test_a_signature_in_another_spelling_or_out_of_range_does_not_verify(signature: str) -> None:
     for message in (b"sample", b"test"):
         with refuses(BadSignatureError, "is malformed"):
@@ -127,7 +126,7 @@ WRONG = [
 ]
 
 
-@for_each_row("signature", [row[1] for row in WRONG], ids=[row[0] for row in WRONG])
+@pytest.mark.parametrize("signature", [row[1] for row in WRONG], ids=[row[0] for row in WRONG])
 def test_a_sound_signature_of_something_else_does_not_verify(signature: str) -> None:
     with refuses(BadSignatureError, "is invalid"):
         KEY.public.verify(bytes.fromhex(signature), b"sample")
@@ -146,7 +145,7 @@ POINTS = [
 ]  # fmt: skip
 
 
-@for_each_row("point", [row[1] for row in POINTS], ids=[row[0] for row in POINTS])
+@pytest.mark.parametrize("point", [row[1] for row in POINTS], ids=[row[0] for row in POINTS])
 def test_a_point_off_the_curve_is_no_key(point: str) -> None:
     with refuses(InvalidKeyError, "not on the curve"):
         PublicKey.from_raw(Scheme.ECDSA_P256, bytes.fromhex("04" + point))
@@ -169,7 +168,7 @@ def test_a_coordinate_that_is_not_below_p_is_no_key() -> None:
         PublicKey.from_raw(Scheme.ECDSA_P256, b"\x04" + (5 + P).to_bytes(32, "big") + y.to_bytes(32, "big"))
 
 
-@for_each_row("first", ["00", "02", "03", "05", "06", "07", "40"])
+@pytest.mark.parametrize("first", ["00", "02", "03", "05", "06", "07", "40"])
 def test_a_point_in_another_form_is_no_key(first: str) -> None:
     with refuses(InvalidKeyError, "uncompressed"):
         PublicKey.from_raw(Scheme.ECDSA_P256, bytes.fromhex(first + X + Y))
@@ -190,7 +189,7 @@ def test_no_bit_of_a_signature_can_change(bit: int) -> None:
         KEY.public.verify(signature.to_bytes(72, "big"), b"sample")
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "scalar",
     [b"", bytes(32), N.to_bytes(32, "big"), b"\xff" * 32, bytes(31) + b"\x01\x00", b"\x01" * 31],
     ids=["empty", "zero", "n", "the largest", "33 bytes", "31 bytes"],

@@ -9,7 +9,6 @@ import pytest
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 
@@ -115,7 +114,9 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
 ]
 
 
-@for_each_row(("value", "reader", "message"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("value", "reader", "message"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED]
+)
 def test_a_field_of_another_type_is_refused(value: JsonValue, reader: Reader, message: str) -> None:
     with pytest.raises(FormatError) as error:
         reader(FieldReader(value, "request"))
@@ -147,7 +148,7 @@ def test_a_rule_of_the_caller_is_refused_in_the_same_words() -> None:
     )
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("value", "path"),
     [
         ({"a": 1, "b": 2}, "request.b"),

@@ -23,7 +23,6 @@ from quorumseal.proofs.strict_json.objects import (
     Utf8,
     hex_format,
 )
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 HASH = b"\x07" * 32
@@ -89,7 +88,7 @@ def test_an_object_is_written_as_its_fields_say() -> None:
     assert BOX.to_json() == WRITTEN
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "more",
     [
         {},
@@ -108,7 +107,7 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
     assert (box == BOX) is (not more)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     ("field", "value", "said"),
     [
         ("row", 0, "box.row: expected an integer, 1 or more, got 0"),

@@ -4,6 +4,7 @@
 import json
 import sys
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -16,7 +17,6 @@ from quorumseal.proofs.strict_json.document import (
     read_json,
 )
 from tests.conftest import DEEP
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 REFUSED = [
@@ -101,7 +101,9 @@ REFUSED = [
 ]
 
 
-@for_each_row(("document", "detail"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("document", "detail"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED]
+)
 def test_a_malformed_document_is_refused_for_its_own_reason(document: bytes, detail: str) -> None:
     with refuses(FormatError, detail) as error:
         read_json(document)
@@ -129,7 +131,7 @@ READ: list[tuple[str, bytes, JsonValue]] = [
 ]
 
 
-@for_each_row(("document", "value"), [row[1:] for row in READ], ids=[row[0] for row in READ])
+@pytest.mark.parametrize(("document", "value"), [row[1:] for row in READ], ids=[row[0] for row in READ])
 def test_a_sound_document_is_read(document: bytes, value: JsonValue) -> None:
     assert read_json(document) == value
 

@@ -3,13 +3,13 @@
 
 from datetime import UTC, datetime, timedelta, timezone
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.errors import FormatError
 from quorumseal.frozen import instant_text
 from quorumseal.proofs.strict_json import values
-from tests.harness.table_tests import for_each_row
 from tests.proofs.error_assertions import refuses
 
 
@@ -25,7 +25,7 @@ def test_an_instant_elsewhere_is_written_in_utc() -> None:
     assert values.truncate_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         "",
@@ -63,7 +63,7 @@ def test_a_digest_names_bytes() -> None:
     assert values.digest_of(b"abc") == values.check_digest(of_abc) == of_abc
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text", ["", "sha256:", "sha256:" + "A" * 64, "sha256:" + "a" * 63, "sha512:" + "a" * 64, "a" * 64]
 )
 def test_other_spellings_of_a_digest_are_refused(text: str) -> None:
@@ -71,51 +71,51 @@ def test_other_spellings_of_a_digest_are_refused(text: str) -> None:
         values.check_digest(text)
 
 
-@for_each_row("text", ["a", "alice", "a.b_c-d9", "acme.example", "0", "a" * 64])
+@pytest.mark.parametrize("text", ["a", "alice", "a.b_c-d9", "acme.example", "0", "a" * 64])
 def test_a_name_is_lower_case_with_signs_only_within(text: str) -> None:
     assert values.check_name(text) == text
 
 
-@for_each_row("text", ["", "Alice", "-a", "a-", ".a", "a ", "a\n", "å", "a" * 65, "a/b", "а"])  # noqa: RUF001 - a Cyrillic letter
+@pytest.mark.parametrize("text", ["", "Alice", "-a", "a-", ".a", "a ", "a\n", "å", "a" * 65, "a/b", "а"])  # noqa: RUF001 - a Cyrillic letter
 def test_malformed_names_are_refused(text: str) -> None:
     with refuses(FormatError, "expected a name"):
         values.check_name(text)
 
 
-@for_each_row("text", ["1.0", "2026.11+build-7", "V1", "1-", "v" * 64])
+@pytest.mark.parametrize("text", ["1.0", "2026.11+build-7", "V1", "1-", "v" * 64])
 def test_a_version_begins_with_a_letter_or_digit(text: str) -> None:
     assert values.check_version(text) == text
 
 
-@for_each_row("text", ["", "-1", "1 0", "1/0", "v" * 65, "1.0\n"])
+@pytest.mark.parametrize("text", ["", "-1", "1 0", "1/0", "v" * 65, "1.0\n"])
 def test_malformed_versions_are_refused(text: str) -> None:
     with refuses(FormatError, "expected a version"):
         values.check_version(text)
 
 
-@for_each_row("text", ["a", "log.acme.example/1", "Log_a:8443/~b-c", "a" * 128])
+@pytest.mark.parametrize("text", ["a", "log.acme.example/1", "Log_a:8443/~b-c", "a" * 128])
 def test_an_origin_is_an_address_without_a_scheme(text: str) -> None:
     assert values.check_log_origin(text) == text
 
 
-@for_each_row("text", ["", "/a", "a/", "a b", "a+b", "a\n", "å", "a" * 129])
+@pytest.mark.parametrize("text", ["", "/a", "a/", "a b", "a+b", "a\n", "å", "a" * 129])
 def test_malformed_origins_are_refused(text: str) -> None:
     with refuses(FormatError, "expected an origin"):
         values.check_log_origin(text)
 
 
-@for_each_row("text", ["!", "https://acme.example/~a?b", "a" * 2048])
+@pytest.mark.parametrize("text", ["!", "https://acme.example/~a?b", "a" * 2048])
 def test_an_address_is_visible_ascii(text: str) -> None:
     assert values.check_address(text) == text
 
 
-@for_each_row("text", ["", "a b", "a\n", "a\x7f", "å", "a" * 2049])
+@pytest.mark.parametrize("text", ["", "a b", "a\n", "a\x7f", "å", "a" * 2049])
 def test_malformed_addresses_are_refused(text: str) -> None:
     with refuses(FormatError, "expected an address"):
         values.check_address(text)
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         "a/b/c",
@@ -134,7 +134,7 @@ def test_any_path_below_a_directory_names_an_artifact(text: str) -> None:
     assert values.check_artifact_name(text) == text
 
 
-@for_each_row(
+@pytest.mark.parametrize(
     "text",
     [
         *("", ".", "..", "/etc/passwd", "../x", "a/../b", "a/./b", "a//b", "a/", "a\\b"),

@@ -9,7 +9,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue, read_json, write_json
-from tests.harness.table_tests import for_each_row
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 names = st.text(st.characters(codec="ascii"), max_size=4)
@@ -49,7 +48,9 @@ CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
 ]
 
 
-@for_each_row("value", [row[1] for row in CANNOT_BE_WRITTEN], ids=[row[0] for row in CANNOT_BE_WRITTEN])
+@pytest.mark.parametrize(
+    "value", [row[1] for row in CANNOT_BE_WRITTEN], ids=[row[0] for row in CANNOT_BE_WRITTEN]
+)
 def test_a_value_that_could_not_be_read_back_is_a_mistake_of_the_caller(value: object) -> None:
     with pytest.raises(ValueError, match="cannot carry"):
         write_json(cast("JsonValue", value))

@@ -13,7 +13,6 @@ from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, HOUR, rule, subject
 from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM
-from tests.harness.table_tests import for_each_row
 
 
 def found(people: CliOrg, version: str = "1.0") -> str:
@@ -23,8 +22,8 @@ def found(people: CliOrg, version: str = "1.0") -> str:
     )
 
 
-@for_each_row(
-    "version, last, codes",
+@pytest.mark.parametrize(
+    ("version", "last", "codes"),
     [
         ("1.0", "", ""),
         ("1.10", "1.9", ""),
@@ -40,8 +39,8 @@ def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, la
     assert [finding.code for finding in find_odd_version(version, last.split())] == codes.split()
 
 
-@for_each_row(
-    "names, odd",
+@pytest.mark.parametrize(
+    ("names", "odd"),
     [
         (["tool", "linux/tool", "größe.txt"], []),
         (["Tool", "tool", "other"], ["Tool", "tool"]),

@@ -18,7 +18,6 @@ from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import ASKERS, QUORUM
 from tests.harness.keys import key
-from tests.harness.table_tests import for_each_row
 
 START = f"request widget@1.0 {ARTIFACT}"
 COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_counts=True),))
@@ -76,8 +75,8 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
     assert [ceremony_state.ending for ceremony_state in people.cases()] == [EndReason.SUPERSEDED, None]
 
 
-@for_each_row(
-    "who, line, ends, code",
+@pytest.mark.parametrize(
+    ("who", "line", "ends", "code"),
     [
         ("rita", f"request gizmo@1.0 {ARTIFACT}", 3, "request.no_rule"),
         ("rita", f"{START} --waive scan", 3, "request.waiver"),
@@ -173,8 +172,8 @@ def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(p
 FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
 
 
-@for_each_row(
-    "span, action, deadline, expires",
+@pytest.mark.parametrize(
+    ("span", "action", "deadline", "expires"),
     [
         (None, "release", timedelta(days=5, hours=6), timedelta(days=26, hours=6)),
         ("1h", "release", timedelta(hours=1), timedelta(days=21, hours=1)),
