@@ -1,15 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What every party of a signing ceremony must agree on.
+"""The Quorumseal library, which the coordinator, the signers' agents, and the add-ons all build on.
 
-Python programs call ``quorumseal.verify()``, and catch ``quorumseal.QuorumsealError``.  CONTRIBUTING.md lists the
-directories.
+To verify a release from a Python program, call ``quorumseal.verify()`` and catch
+``quorumseal.QuorumsealError``.
+
+The subpackages form layers. At the bottom, ``proofs`` implements strict JSON, signatures, and transparency
+log proofs. ``kernel`` uses them to verify a release offline, ``rules`` decides which entries the log may
+contain, and ``record`` summarizes the history of a release. These four packages do no input or output. The
+layers above them add policy changes (``governance``), private keys (``keys``), the gRPC protocol (``wire``),
+file and HTTP access (``system`` and ``artifacts``), and the command line (``terminal``, ``cli``, and
+``consumer``). CONTRIBUTING.md describes every directory.
 """
 
 import sys
 from typing import TYPE_CHECKING
 
-if sys.version_info < (3, 11):  # noqa: UP036 - pip refuses such a Python, but a checkout can be run with any
-    sys.stderr.write("Quorumseal needs Python 3.11 or newer. In its checkout, install it with one:\n")
+if sys.version_info < (3, 11):  # noqa: UP036 - pip checks the version, but a checkout can run without pip
+    sys.stderr.write("Quorumseal needs Python 3.11 or newer. To install it, run this in its checkout:\n")
     sys.stderr.write("  pipx install --python python3.11 .\n")
     sys.exit(2)
 
@@ -21,7 +28,7 @@ if TYPE_CHECKING:
 else:
 
     def __getattr__(name):
-        """Load ``verify`` when it is asked for, since every other module is imported through this one."""
+        """Import ``verify`` on first use, so that importing any other submodule does not load it too."""
         if name != "verify":
             raise AttributeError(f"module 'quorumseal' has no attribute {name!r}")
         from quorumseal.consumer.verification import verify

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``python -m quorumseal``."""
+"""Runs the command-line interface for ``python -m quorumseal``."""
 
 from quorumseal.cli.main import entry
 

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Errors: a stable code for programs, and the facts from which a screen makes its sentence."""
+"""The exception classes and exit codes that all parts of Quorumseal share.
+
+Every error has a stable code, such as ``release.revoked``, that programs can rely on. Low-level code raises
+``QuorumsealError`` with a code and named details, called facts, and the presentation layer turns those into
+sentences. Code that already knows what to tell the user raises ``UserFacingError``.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -7,12 +12,16 @@ from enum import IntEnum
 from typing import Final, TypeAlias
 
 Fact: TypeAlias = str | int | datetime | tuple[str, ...]
+"""A named detail of an error, such as a file name or a count."""
 
 MAX_QUOTED_CHARS: Final = 40
 
 
 class QuorumsealError(Exception):
-    """Something does not hold.  Facts may be an attacker's texts: show them as foreign."""
+    """The base class of Quorumseal's errors, with a stable code and the facts that describe the failure.
+
+    Facts can contain text that an attacker chose, so they must be escaped before they are displayed.
+    """
 
     def __init__(self, code: str, /, **facts: Fact) -> None:
         super().__init__(code, facts)
@@ -21,40 +30,41 @@ class QuorumsealError(Exception):
 
 
 def require(condition: bool, code: str, /, **facts: Fact) -> None:
+    """Raise a ``QuorumsealError`` with the given code and facts unless the condition is true."""
     if not condition:
         raise QuorumsealError(code, **facts)
 
 
 class FormatError(QuorumsealError):
-    """Bytes are not written as the specification says."""
+    """The input does not have the required format."""
 
     def __init__(self, detail: str) -> None:
         super().__init__("format.malformed", detail=detail)
 
 
 class InvalidKeyError(QuorumsealError):
-    """A public key is not one that its scheme allows."""
+    """A public key is not valid for its signature scheme."""
 
     def __init__(self, detail: str) -> None:
         super().__init__("key.malformed", detail=detail)
 
 
 class BadSignatureError(QuorumsealError):
-    """The signature is not this key's signature of this message."""
+    """A signature does not verify with the given key and message."""
 
     def __init__(self, detail: str) -> None:
         super().__init__("signature.bad", detail=detail)
 
 
 class ProofError(QuorumsealError):
-    """A log's checkpoint, cosignature or Merkle proof is invalid."""
+    """A checkpoint, cosignature, or Merkle proof of the transparency log is invalid."""
 
     def __init__(self, detail: str) -> None:
         super().__init__("log.proof", detail=detail)
 
 
 class ExitCode(IntEnum):
-    """The exit codes of all commands.  They never change."""
+    """The exit codes of all commands. Scripts rely on these values, so they never change."""
 
     DONE = 0
     INTERNAL_ERROR = 1
@@ -86,16 +96,26 @@ _EXITS: Final = {
 
 
 def exit_code_of(code: str) -> ExitCode:
-    """Return the exit code of an error's code."""
+    """Return the process exit code for an error code such as ``release.revoked``."""
     return ExitCode.USAGE if code.startswith("usage.") else _EXITS.get(code, ExitCode.REFUSED)
 
 
 class CoordinatorError(QuorumsealError):
-    """The coordinator's word, which proves nothing."""
+    """An error that the coordinator reported. The client has not verified that the report is true."""
 
 
 class UserFacingError(QuorumsealError):
-    """An error in words.  These are safe to show; its facts are still foreign."""
+    """An error with a message for the user.
+
+    The caller must escape any untrusted text in the message. The facts remain unescaped and untrusted.
+
+    Args:
+        code: The stable error code.
+        reason: What failed and why, without a final period.
+        next_step: How to fix the problem, in complete sentences. It ends with a colon if a command follows.
+        command: A command that the user can paste. It is printed on its own line and is never wrapped.
+        facts: Named details of the error.
+    """
 
     def __init__(
         self,
@@ -109,25 +129,26 @@ class UserFacingError(QuorumsealError):
         super().__init__(code, **(facts or {}))
         self.reason, self.next_step = reason, next_step
         self.command = command
-        """It follows the next step, on a line of its own that is never wrapped."""
         self.lead = ""
-        """What the reason means for the person who asked, such as ``Do not use widget.tar.gz``."""
+        """The consequence for the user, shown before the reason, such as ``Do not use widget.tar.gz``."""
         self.warnings: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.lead}: {self.reason}" if self.lead else self.reason
 
     def to_json(self) -> dict[str, object]:
+        """Return the error in the form that ``--json`` prints."""
         next_step = f"{self.next_step} {self.command}".rstrip()
-        words = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
-        return {"code": self.code, "exit": int(exit_code_of(self.code)), **words}
+        message = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
+        return {"code": self.code, "exit": int(exit_code_of(self.code)), **message}
 
 
 def quoted(text: str, *, limit: int = MAX_QUOTED_CHARS) -> str:
-    """Return the beginning of malformed text, in quotes that the text cannot close.
+    """Escape untrusted text, truncate it to ``limit`` characters, and put it in quotes for an error message.
 
-    Otherwise an attacker's sentence would look like ours, or like a command to type.
+    Quotation marks inside the text are escaped too. Otherwise, an attacker could close the quotes and add a
+    sentence that looks like part of the error message, or like a command that the user should type.
     """
-    shown = text[:limit].encode("unicode_escape").decode()
-    shown = shown.replace("'", r"\x27").replace("`", r"\x60")
-    return f"'{shown}...'" if len(text) > limit else f"'{shown}'"
+    escaped = text[:limit].encode("unicode_escape").decode()
+    escaped = escaped.replace("'", r"\x27").replace("`", r"\x60")
+    return f"'{escaped}...'" if len(text) > limit else f"'{escaped}'"

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What no screen shows.  Screens write it out, and the coordinator takes no file name that has it."""
+"""Identifies invisible Unicode characters, which an attacker could use to make different texts look alike.
+
+Screens show these characters as escape sequences, and the coordinator rejects file names that contain them.
+"""
 
 from typing import Final
 from unicodedata import category
 
-# Invisible characters, and spaces other than the space. Two texts that differ only in these look alike.
+# Control, format, unassigned, private-use, and surrogate characters, as well as separators and spaces.
 _CATEGORIES: Final = frozenset({"Cc", "Cf", "Cn", "Co", "Cs", "Zl", "Zp", "Zs"})
 
-# Characters that a screen may leave out (Unicode's Default_Ignorable_Code_Point) or shows empty: by them, two
-# texts could look alike.
+# Characters in other categories that a terminal may omit (Unicode's Default_Ignorable_Code_Point property) or
+# display as blank space.
 _BLANK: Final = frozenset(
-    number
+    code_point
     for first, last in (
         (0x034F, 0x034F),  # combining grapheme joiner
         (0x115F, 0x1160),  # Hangul fillers
@@ -25,9 +28,10 @@ _BLANK: Final = frozenset(
         (0x1D159, 0x1D159),  # musical note without a head
         (0xE0100, 0xE01EF),  # more variation selectors
     )
-    for number in range(first, last + 1)
+    for code_point in range(first, last + 1)
 )
 
 
 def is_invisible(character: str) -> bool:
+    """Return whether a character may be invisible or blank. The ordinary space counts as visible."""
     return character != " " and (ord(character) in _BLANK or category(character) in _CATEGORIES)

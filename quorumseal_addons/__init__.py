@@ -1,2 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the core never imports.  Each add-on is a directory here, and one entry in ``quorumseal.addon_registry``."""
+"""Optional features, called add-ons, that the library, the coordinator, and the agent can work without.
+
+Each add-on is a subpackage here, with one entry in ``quorumseal.addon_registry`` that lists its commands,
+background services, and hooks. The core never imports an add-on directly. It loads the modules named in that
+entry when they are needed, and add-ons use the interfaces in ``quorumseal.addon_api``.
+"""

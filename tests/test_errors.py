@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An error has a code and facts, and what it quotes cannot pass for our own words."""
+"""An error has a code and facts, and text that it quotes cannot be mistaken for the message itself."""
 
 from collections.abc import Callable
 

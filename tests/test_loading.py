@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What runs in a process that opens a signing key, and how many commands there are: neither grows back."""
+"""Limits the code that is loaded into a process that opens a signing key, and the number of commands."""
 
 import re
 from pathlib import Path

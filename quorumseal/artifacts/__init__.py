@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files of a release, on the machine of whoever asks: never through the coordinator.
+"""Finds, downloads, and hashes the files of a release, which are called its artifacts.
 
-``digests`` hashes them.  For a signer, ``finder`` looks for those that a request names, ``downloads`` gets
-those that are elsewhere, and ``manifests`` tells an image that poses as a file.  ``beside`` writes what
-add-ons publish with a bundle. ``image_parser`` reads the manifests of container images for all add-ons,
-and raises ``image_errors``.
+This code runs on the computer of a requester, an approver, or a user who verifies a release. Artifacts never
+pass through the coordinator, which sees only their names and hashes.
+
+``digests`` expands the paths on a command line to files and hashes them. During a review, ``finder`` locates
+the approver's own copies of the requested artifacts, and ``downloads`` fetches missing ones from the URL that
+the requester provided. ``oci_manifests`` detects a container image manifest that is disguised as an ordinary
+file. ``image_parser`` parses container image metadata for all add-ons and raises the error in
+``image_errors``. ``sidecars`` writes the extra files that add-ons publish next to a bundle.
 """

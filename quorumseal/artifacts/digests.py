@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files that paths stand for, and their hashes (docs/specification.md, The command)."""
+"""Expands paths to the files that they contain, and hashes those files.
+
+The section "The command" in docs/specification.md defines which files a path includes.
+"""
 
 import hashlib
 import os
@@ -14,51 +17,55 @@ from quorumseal.system.files import not_plain, open_plain_file, reading
 from quorumseal.terminal.screen import Progress
 from quorumseal.terminal.untrusted_text import shell_quote
 
-_PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
-_SAME_DIRECTORY: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
-"""An end such as ``/`` or ``/.``, which would make the system follow a link."""
+_CHUNK_BYTES: Final = 64 << 10  # This size fits in the CPU cache. With 1 MiB, hashing took a third longer.
+_TRAILING_SEPARATORS: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
+"""Matches a suffix such as ``/`` or ``/.``, which would make the operating system follow a symbolic link."""
 
 
 class UnhashedFile(Frozen):
-    """A file that is not yet hashed."""
+    """A file that has been found but not yet hashed."""
 
     path: str
     size: int
     name_in_directory: str | None = None
+    """The path within the directory that the user specified, or None if they specified the file itself."""
 
 
 def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[UnhashedFile]:
-    """Return the files that these paths are or hold; a directory's are without the ``excluded`` ones."""
-    # Not by inode, nor by where a link leads: a bundle that is also a script in the directory counts there.
-    left_out = set(map(os.path.abspath, excluded))
+    """Return the files at the given paths, searching directories recursively.
+
+    Args:
+        paths: Files and directories. Symbolic links, special files, and empty directories are errors.
+        excluded: Files to skip when they are found inside a directory, such as the bundle being verified.
+    """
+    # Exclusions are compared by path, not by inode or link target. Otherwise, an attacker could link the
+    # bundle to a script in the directory, and that script would never be hashed.
+    excluded_paths = set(map(os.path.abspath, excluded))
     found: list[UnhashedFile] = []
     for path in paths:
         if not os.path.isdir(path):
             found.append(find_file(path))
             continue
         _refuse_link(path)
-        inside = [
-            unhashed_file
-            for unhashed_file in _walk(path)
-            if os.path.abspath(unhashed_file.path) not in left_out
-        ]
+        inside = [file for file in _walk(path) if os.path.abspath(file.path) not in excluded_paths]
         if not inside:
-            raise UserFacingError(
-                "usage.file", f"{shell_quote(path)} holds no files", "Name the files themselves."
-            )
+            reason = f"The directory {shell_quote(path)} contains no files"
+            raise UserFacingError("usage.file", reason, "Specify the release files, or their directory.")
         found += sorted(inside, key=lambda file: os.fsencode(file.name_in_directory or ""))
     return found
 
 
 def find_file(path: str) -> UnhashedFile:
+    """Return the file at a path. Raise an error if the path is a symbolic link or not a regular file."""
     _refuse_link(path)
     with open_plain_file(path) as file:
         return UnhashedFile(path=path, size=os.fstat(file.fileno()).st_size)
 
 
 def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[ArtifactFile, ...]:
+    """Compute the SHA-256 hash of every file, reporting the bytes read and the total to ``progress``."""
     total, done = sum(file.size for file in found), 0
-    files, buffer = [], memoryview(bytearray(_PIECE_BYTES))
+    files, buffer = [], memoryview(bytearray(_CHUNK_BYTES))
     try:
         for unhashed_file in found:
             in_directory, digest = unhashed_file.name_in_directory is not None, hashlib.sha256()
@@ -75,15 +82,17 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
 
 
 def _refuse_link(path: str) -> None:
-    """It may lead elsewhere for the program that uses it."""
-    if os.path.islink(re.sub(_SAME_DIRECTORY, "", path)):
-        raise UserFacingError(
-            "usage.file", f"{shell_quote(path)} is a link", "Name the file or directory itself."
-        )
+    """Reject a symbolic link, because it could point to another file by the time a program uses it."""
+    if os.path.islink(re.sub(_TRAILING_SEPARATORS, "", path)):
+        reason = f"{shell_quote(path)} is a symbolic link"
+        raise UserFacingError("usage.file", reason, "Specify the file or directory that it points to.")
 
 
 def _walk(top: str) -> Iterator[UnhashedFile]:
-    """Skip nothing: what is not hashed would still be installed.  A link could lead elsewhere tomorrow."""
+    """Yield every file below a directory, and raise an error for any symbolic link or special file.
+
+    Skipping such an entry would be unsafe, because it would be installed without having been hashed.
+    """
     directories = [(top, "")]
     while directories:
         directory, prefix = directories.pop()

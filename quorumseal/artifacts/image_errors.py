@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What can be wrong with an image or its registry."""
+"""The error for a problem with a container image or its registry."""
 
 from typing import Final
 
@@ -7,16 +7,16 @@ from quorumseal.errors import UserFacingError
 from quorumseal.terminal.untrusted_text import visible
 
 _NEXT_STEPS: Final = {
-    "image.reference": "Write it as you would after docker pull.",
-    "image.unknown": "Check the name, and whether the image was pushed.",
-    "image.unreachable": "Check the name and your network, and try again.",
-    "image.other_bytes": "Tell those who run the registry.",
+    "image.reference": "Write the image reference as you would for docker pull.",
+    "image.unknown": "Check the image name, and check that the image was pushed.",
+    "image.unreachable": "Check the image name and your network connection, then try again.",
+    "image.other_bytes": "Notify the operator of the registry.",
 }
 
 
 class ImageError(UserFacingError):
-    """Its reason may quote a registry."""
+    """A problem with an image or a registry. The reason is escaped, because it may quote the registry."""
 
     def __init__(self, code: str, reason: str, next_step: str = "") -> None:
-        next_step = next_step or _NEXT_STEPS.get(code, "Ask those who pushed it.")
+        next_step = next_step or _NEXT_STEPS.get(code, "Contact the person who pushed the image.")
         super().__init__(code, visible(reason), next_step)

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The only parser of image indexes, manifests and configurations, whether in a registry or in a saved image.
+"""Parses container image indexes, manifests, and configurations, both from registries and from saved images.
 
 Container runtimes disagree about unusual images. Go matches JSON field names in any case, containerd skips
 layers whose media type it does not know, and podman unpacks them. An attacker could use any such difference
 to show approvers one image while users run another. This parser does not model each runtime. It accepts only
-images that all of them read alike, and it returns everything that a runtime could act on.
+images that all runtimes interpret in the same way, and it returns everything that a runtime could act on.
 
-It never reads the contents of a layer. Its errors are clauses about "it", the image.
+The parser never reads the contents of a layer. Its error messages are clauses in which "it" means the image,
+so callers must name the image first.
 """
 
 import json
@@ -35,9 +36,9 @@ LAYER_COMPRESSIONS: Final = {
 }
 """The media types that every runtime unpacks, and the compression that each one declares."""
 ARTIFACT_TYPE: Final = "Artifact type"
-"""The setting that only an artifact has, such as a Helm chart. No runtime starts an artifact."""
+"""The name of a setting that only non-image OCI artifacts, such as Helm charts, have. These cannot be run."""
 MAX_MANIFEST_BYTES: Final = 4 << 20
-"""For a manifest, a configuration or an attachment; registries accept no longer manifests."""
+"""The size limit for a manifest, a configuration, or an attachment. Registries reject larger manifests."""
 MAX_PLATFORMS: Final = 64
 _MAX_LAYERS: Final = 1024
 _MAX_BLOB_BYTES: Final = 1 << 50
@@ -45,10 +46,10 @@ _CONFIGS: Final = (CONFIG, "application/vnd.docker.container.image.v1+json")
 _ATTESTATION_PLATFORM: Final = {"os": "unknown", "architecture": "unknown"}
 _ATTESTATION_LAYER: Final = "application/vnd.in-toto+json"
 _ATTESTATION_ANNOTATION: Final = re.compile(r"vnd\.docker\.reference\.|org\.opencontainers\.image\.(?!ref\.)")
-"""The annotations that an index may give an attestation. Loaders take an image's name from some others."""
+"""Matches the annotations allowed on an attestation. Other annotations could give it an image name."""
 _STATEMENT_START: Final = re.compile(rb'\s*\{\s*"_type"\s*:\s*"https://in-toto\.io/Statement/')
 STATEMENT_HEAD_BYTES: Final = 156
-"""The checksum of a tar header ends here."""
+"""How many bytes of a blob ``is_statement`` examines. The checksum field of a tar header ends here."""
 FALSE_ATTESTATION: Final = "its index lists an image as if it were an attestation"
 _DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 _PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
@@ -82,29 +83,29 @@ class Descriptor(Frozen):
 
 
 class Configuration(Frozen):
-    """What an image's configuration says. All texts are chosen by whoever built the image."""
+    """The parsed configuration of an image. Its strings come from the image's builder and are untrusted."""
 
     platform: str
     created: str
     settings: dict[str, str]
-    """How a container starts. Lists are quoted as for a shell, so that no item can hide inside another."""
+    """The settings that control how a container starts. Lists are shell-quoted to keep items distinct."""
     labels: dict[str, str]
     diff_ids: tuple[str, ...] | None
-    """The digests of the uncompressed layers, or None if it describes no file system."""
+    """The digests of the uncompressed layers, or None if the configuration describes no file system."""
 
 
 class Platform(Frozen):
-    """An image for one kind of machine, or an artifact."""
+    """An image for one operating system and CPU architecture, or a non-image OCI artifact."""
 
     name: str
     """For example, ``linux/arm64/v8``."""
     manifest: Descriptor
-    """Its annotations include those of the index that lists it."""
+    """The descriptor of the manifest. Its annotations include the annotations of the enclosing index."""
     config: Descriptor
     configuration: Configuration
     layers: tuple[Descriptor, ...]
     annotations: dict[str, str]
-    """Those of the index, the manifest and its blobs, each under a name that says where it was found."""
+    """The annotations of the index, the manifest, and its blobs. Each key names the annotation's source."""
     documents: Hidden[tuple[bytes, bytes]]
     """The manifest and the configuration, byte for byte."""
 
@@ -118,21 +119,22 @@ class Platform(Frozen):
 
 
 class Image(Frozen):
-    """The image that one digest names."""
+    """A container image, identified by the digest of its manifest or of its multi-platform index."""
 
     digest: str
     platforms: tuple[Platform, ...]
     is_index: bool
-    """Whether the platforms have digests of their own."""
+    """Whether ``digest`` identifies an index, in which case each platform has its own manifest digest."""
     attestations: tuple[Descriptor, ...] = ()
-    """The statements that a builder has added to the index. Whoever reads blobs calls ``is_statement``."""
+    """The in-toto statements in the index. Readers of these blobs must check them with ``is_statement``."""
 
 
 FetchDocument = Callable[[Descriptor], bytes]
-"""Returns a manifest or a configuration. The parser checks its digest and its size."""
+"""A function that loads a manifest or a configuration. The parser verifies the result's digest and size."""
 
 
 def refuse_image(reason: str) -> NoReturn:
+    """Raise the error for a malformed or ambiguous image."""
     raise ImageError("image.malformed", reason)
 
 
@@ -152,17 +154,18 @@ def read_json(data: bytes) -> Any:
 
 
 def read_object(value: object, *known_fields: str) -> dict[str, Any]:
-    """Return a JSON object. Refuse a known field in another case, which Go would read as that field."""
+    """Return a JSON object. Refuse a known field name in different letter case, which Go would accept."""
     if not isinstance(value, dict):
         refuse_image("one of its JSON documents lacks a required object")
     spellings = {name.casefold(): name for name in known_fields}
     for name in value:
-        if (usual := spellings.get(name.casefold())) and usual != name:
-            refuse_image(f"it has a field {quoted(name)}, which some runtimes read as {quoted(usual)}")
+        if (expected := spellings.get(name.casefold())) and expected != name:
+            refuse_image(f"it has a field {quoted(name)}, which some runtimes read as {quoted(expected)}")
     return value
 
 
 def read_strings(value: object) -> tuple[str, ...]:
+    """Return the items of a JSON list of strings, and refuse any other value."""
     if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
         refuse_image("one of its JSON documents lacks a required list of strings")
     return tuple(value)
@@ -171,16 +174,17 @@ def read_strings(value: object) -> tuple[str, ...]:
 def read_manifest(data: bytes, media_type: str) -> dict[str, Any]:
     """Parse a manifest or an index, and refuse a document that could be read as either.
 
-    The media type comes from outside the bytes, so a registry could announce another one to each client.
+    The media type is not covered by the digest, so a registry could report a different type to each client.
     """
     fields = read_object(read_json(data), *_MANIFEST_FIELDS)
     is_both = "manifests" in fields and not fields.keys().isdisjoint({"layers", "config"})
     if is_both or "fsLayers" in fields or fields.get("mediaType", media_type) != media_type:
-        refuse_image("one could take this for an image, or for a list of images")
+        refuse_image("it could be read either as an image or as a list of images")
     return fields
 
 
 def objects_in(fields: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
+    """Return the list of JSON objects in the field ``name``, and refuse any other value."""
     found = fields.get(name)
     if not isinstance(found, list) or not all(isinstance(item, dict) for item in found):
         refuse_image(f"one of its JSON documents lacks the list of {name}")
@@ -188,6 +192,7 @@ def objects_in(fields: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
 
 
 def digest_in(descriptor: object) -> str:
+    """Return the SHA-256 digest in an unparsed OCI descriptor."""
     digest = read_object(descriptor, *_DESCRIPTOR_FIELDS).get("digest")
     if not isinstance(digest, str) or not _DIGEST.fullmatch(digest):
         refuse_image("it names one of its parts by something other than a SHA-256 digest")
@@ -195,6 +200,7 @@ def digest_in(descriptor: object) -> str:
 
 
 def read_descriptor(value: Any) -> Descriptor:
+    """Parse an OCI descriptor. Refuse content that is hosted elsewhere or differs from an embedded copy."""
     digest, media_type, size = digest_in(value), value.get("mediaType"), value.get("size")
     if not isinstance(media_type, str) or type(size) is not int or not 0 <= size < _MAX_BLOB_BYTES:
         refuse_image("one of its parts has no valid media type or size")
@@ -205,7 +211,7 @@ def read_descriptor(value: Any) -> Descriptor:
             "Push the image with all its layers (dockerd: --allow-nondistributable-artifacts).",
         )
     if (embedded := value.get("data")) and not _is_embedded_copy(embedded, digest):
-        refuse_image("it embeds data that differs from the part that the data stands for")
+        refuse_image("it embeds data that differs from the part that the data represents")
     annotations = tuple(_read_text_map(value.get("annotations")).items())
     return Descriptor(media_type=media_type, digest=digest, size=size, annotations=annotations)
 
@@ -219,6 +225,7 @@ def _is_embedded_copy(text: Any, digest: str) -> bool:
 
 
 def read_configuration(data: bytes) -> Configuration:
+    """Parse an image configuration, and refuse settings that runtimes could interpret differently."""
     fields = read_object(
         read_json(data), *_PLATFORM_FIELDS, "created", "config", "container_config", "rootfs"
     )
@@ -245,7 +252,7 @@ def read_configuration(data: bytes) -> Configuration:
 
 
 def _check_environment(variables: list[str]) -> None:
-    """Refuse a variable with several values or none, since runtimes and programs resolve it differently."""
+    """Refuse a variable with no value or with conflicting values, which programs resolve differently."""
     values = dict[str, str]()
     for name, separator, value in (variable.partition("=") for variable in variables):
         if not separator or values.setdefault(name, value) != value:
@@ -292,7 +299,7 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
     entries = objects_in(index, "manifests")
     if len(entries) > 2 * MAX_PLATFORMS:
         refuse_image(f"its index lists {len(entries)} manifests, more than any image has")
-    shared = [
+    index_annotations = [
         (f"of the index {name}", text) for name, text in _read_text_map(index.get("annotations")).items()
     ]
     platforms, attestations = list[Platform](), list[Descriptor]()
@@ -304,22 +311,22 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
         if entry.get("platform") == _ATTESTATION_PLATFORM:
             attestations += _read_attestation(manifest, document, fetch)
             continue
-        platform = _read_platform(
-            replace(manifest, annotations=(*shared, *manifest.annotations)), document, fetch
-        )
-        shorter, longer = sorted([name, platform.name], key=len)  # Either can lack its end, such as /v8.
+        annotated = replace(manifest, annotations=(*index_annotations, *manifest.annotations))
+        platform = _read_platform(annotated, document, fetch)
+        shorter, longer = sorted([name, platform.name], key=len)  # Either name may omit a suffix such as /v8.
         if shorter and not f"{longer}/".startswith(f"{shorter}/"):
-            refuse_image(f"its index says {name} of an image for {platform.name}")
+            refuse_image(f"its index says {name}, but the image is for {platform.name}")
         platforms.append(replace(platform, name=longer))
     names = {platform.name for platform in platforms}
     if not 1 <= len(platforms) <= MAX_PLATFORMS or len(names) != len(platforms):
-        refuse_image(f"an image has 1 to {MAX_PLATFORMS} platforms, each once, this one {len(platforms)}")
+        refuse_image(f"it must list 1 to {MAX_PLATFORMS} platforms, each once, but lists {len(platforms)}")
     return Image(
         digest=top.digest, platforms=tuple(platforms), is_index=True, attestations=tuple(attestations)
     )
 
 
 def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
+    """Load the document that a descriptor refers to, and verify its digest and size."""
     data = fetch(descriptor)
     if (digest_of(data), len(data)) != (descriptor.digest, descriptor.size):
         refuse_image("one of its parts does not have the declared digest and size")
@@ -327,7 +334,10 @@ def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
 
 
 def _read_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> list[Descriptor]:
-    """Return a builder's statements. Nobody inspects them, so they may have no name and nothing to run."""
+    """Return the statements in an attestation manifest.
+
+    Reviews skip attestations, so an attestation must have no image name and nothing that could be run.
+    """
     fields = read_manifest(data, manifest.media_type)
     statements = [*map(read_descriptor, objects_in(fields, "layers"))]
     configuration = read_configuration(fetch_checked(read_descriptor(fields.get("config")), fetch))
@@ -343,10 +353,10 @@ def _read_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -
 
 
 def is_statement(head: bytes) -> bool:
-    """Return whether a blob begins as an in-toto statement, in a way that no layer can.
+    """Return whether a blob starts like an in-toto statement and cannot also be an image layer.
 
-    Parsing the blob would not be enough, because valid JSON can also be a tar. So the place where a tar
-    header has its size, time and checksum must hold ASCII text that is not a number.
+    Parsing the blob would not be enough, because a valid JSON document can also be a valid tar archive. The
+    bytes where a tar header stores its size, time, and checksum must therefore be ASCII and not a number.
     """
     head = head[:STATEMENT_HEAD_BYTES]
     is_text = head.isascii() and b"\0" not in head
@@ -371,7 +381,7 @@ def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> P
         configuration = replace(configuration, settings=described | configuration.settings)
     else:
         _check_layers(config, configuration, layers)
-    places = {
+    annotations = {
         "index entry": manifest.annotations,
         "manifest": tuple(_read_text_map(fields.get("annotations")).items()),
         "config": config.annotations,
@@ -383,7 +393,11 @@ def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> P
         config=config,
         configuration=configuration,
         layers=layers,
-        annotations={f"{place} annotation {name}": text for place in places for name, text in places[place]},
+        annotations={
+            f"{source} annotation {name}": text
+            for source in annotations
+            for name, text in annotations[source]
+        },
         documents=(data, config_data),
     )
 

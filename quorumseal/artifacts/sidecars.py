@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The directories in which add-ons publish beside a bundle, such as ``widget@1.0.signatures``."""
+"""Writes the sidecar directories that add-ons publish next to a bundle, such as ``widget@1.0.signatures``."""
 
 import os
 import shutil
@@ -13,46 +13,59 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def write_beside(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:
-    """Make a release's directories hold these files, named ``DIRECTORY/NAME``, and no others; return them."""
+    """Replace the sidecar directories of a release, and delete any sidecar directory that has no files.
+
+    Args:
+        parent: The directory that contains the bundle.
+        release: The release, as ``PRODUCT@VERSION``.
+        files: Pairs of a path and its content. The path ``KIND/NAME`` is written to ``RELEASE.KIND/NAME``.
+
+    Returns:
+        The paths of the directories that were written.
+    """
     written = []
     for kind in SIDECAR_DIRECTORIES:
         directory = os.path.join(parent, f"{release}.{kind}")
-        own = {path.partition("/")[2]: data for path, data in files if path.startswith(f"{kind}/")}
-        if own or os.path.lexists(directory):
+        contents = {path.partition("/")[2]: data for path, data in files if path.startswith(f"{kind}/")}
+        if contents or os.path.lexists(directory):
             try:
-                _replace_directory(directory, own)
+                _replace_directory(directory, contents)
             except OSError as error:
                 reason = f"{shell_quote(directory)} cannot be written: {error.strerror}"
-                raise UserFacingError("usage.file", reason, "Make room there, or allow writing.") from None
-        written += [directory] if own else []
+                raise UserFacingError("usage.file", reason, "Check the disk space and permissions.") from None
+        written += [directory] if contents else []
     return written
 
 
 def _replace_directory(directory: str, files: dict[str, bytes]) -> None:
-    """Nobody sees half of one, and no link that lay there is followed."""
-    work = os.path.join(os.path.dirname(directory), f".{os.urandom(16).hex()}.draft")
-    new = os.path.join(work, "new")
-    os.makedirs(work, mode=0o700)
+    """Build a new directory and rename it into place, so that readers never see partial content.
+
+    If the old path is a symbolic link, the link is replaced and not followed.
+    """
+    staging = os.path.join(os.path.dirname(directory), f".{os.urandom(16).hex()}.draft")
+    new = os.path.join(staging, "new")
+    os.makedirs(staging, mode=0o700)
     try:
         for name, data in files.items():
-            _write_for_all(new, name, data)
+            _write_world_readable(new, name, data)
         with suppress(FileNotFoundError):
-            os.rename(directory, os.path.join(work, "old"))
+            os.rename(directory, os.path.join(staging, "old"))
         if files:
             os.rename(new, directory)
     finally:
-        shutil.rmtree(work)
+        shutil.rmtree(staging)
 
 
-def _write_for_all(directory: str, name: str, data: bytes) -> None:
-    """A service's umask keeps its files secret, and these are for all to read."""
-    *between, last = check_artifact_name(name).split("/")  # a backup may have been changed
-    for part in ("", *between):
+def _write_world_readable(directory: str, name: str, data: bytes) -> None:
+    """Write a file that every user can read, even if the process has a restrictive umask."""
+    # The name may come from a backup that was tampered with, so check it to prevent path traversal.
+    *subdirectories, file_name = check_artifact_name(name).split("/")
+    for part in ("", *subdirectories):
         directory = os.path.join(directory, part)
         os.makedirs(directory, exist_ok=True)
         os.chmod(directory, 0o755)  # noqa: S103
-    with open(os.path.join(directory, last), "xb") as file:
+    with open(os.path.join(directory, file_name), "xb") as file:
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
-    os.chmod(os.path.join(directory, last), 0o644)
+    os.chmod(os.path.join(directory, file_name), 0o644)

@@ -1,2 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Access to files, settings files, and HTTP servers, with limits on size and time."""
+"""Access to files, settings files, and HTTP servers, with limits on size and time.
+
+``files`` reads regular files up to a maximum size and writes files atomically. ``settings`` builds on it to
+load the TOML settings of the coordinator and the agent. ``http_client`` sends requests to untrusted servers,
+and enforces one deadline for each whole request.
+"""

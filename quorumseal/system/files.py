@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Read and write the files that commands name.  None makes a command wait, or fills its memory."""
+"""Reads files with a size limit, and writes files atomically.
+
+Only regular files are read, so a named pipe or a device cannot make a command hang or run out of memory.
+Operating system errors are converted to ``UserFacingError``.
+"""
 
 import os
 import stat
@@ -11,17 +15,23 @@ from typing import BinaryIO, Final
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.terminal.untrusted_text import shell_quote
 
-# Windows lacks the first two, and only Windows has the third.
-_NO_WAITING: Final[int] = getattr(os, "O_NONBLOCK", 0)
-_NO_LINK: Final[int] = getattr(os, "O_NOFOLLOW", 0)
+# O_NONBLOCK and O_NOFOLLOW do not exist on Windows, and O_BINARY exists only on Windows.
+_NONBLOCK: Final[int] = getattr(os, "O_NONBLOCK", 0)
+_NOFOLLOW: Final[int] = getattr(os, "O_NOFOLLOW", 0)
 _BINARY: Final[int] = getattr(os, "O_BINARY", 0)
 
 
 def read_bytes(path: str, max_bytes: int) -> bytes:
+    """Return the content of a regular file.
+
+    Raises:
+        FormatError: If the file is larger than ``max_bytes``.
+        UserFacingError: If the file cannot be read or is not a regular file.
+    """
     with open_plain_file(path) as file:
-        size = min(os.fstat(file.fileno()).st_size, max_bytes)  # a buffer of ``max_bytes`` would be slow
+        size = min(os.fstat(file.fileno()).st_size, max_bytes)  # Allocating max_bytes every time is slow.
         data = file.read(size + 1)
-        # Some file systems understate a size, and a part of a passphrase must not pass for the whole.
+        # Some file systems report too small a size. Stopping there could silently truncate a passphrase.
         while size < len(data) <= max_bytes and (more := file.read(max_bytes + 1 - len(data))):
             data += more
     if len(data) > max_bytes:
@@ -31,9 +41,9 @@ def read_bytes(path: str, max_bytes: int) -> bytes:
 
 @contextmanager
 def open_plain_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
-    """Refuse all but a plain file: a named pipe would wait for a writer, and a device may never end."""
+    """Open a regular file for reading. A named pipe could block forever, and a device may never end."""
     with reading(path):
-        descriptor = os.open(path, os.O_RDONLY | _NO_WAITING | _BINARY | (0 if follow_link else _NO_LINK))
+        descriptor = os.open(path, os.O_RDONLY | _NONBLOCK | _BINARY | (0 if follow_link else _NOFOLLOW))
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             os.close(descriptor)
             raise not_plain(path)
@@ -43,41 +53,43 @@ def open_plain_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
 
 @contextmanager
 def reading(path: str) -> Iterator[None]:
-    """Explain why the system cannot read a path."""
+    """Convert an ``OSError`` in the ``with`` block to a user-facing error about reading ``path``."""
     try:
         yield
     except OSError as error:
         reason = f"{shell_quote(path)} cannot be read: {error.strerror}"
-        raise UserFacingError(
-            "usage.file", reason, "Check the name, and the directory that you are in."
-        ) from None
+        raise UserFacingError("usage.file", reason, "Check the path and your current directory.") from None
 
 
 def not_plain(path: str) -> UserFacingError:
-    return UserFacingError(
-        "usage.file", f"{shell_quote(path)} is not a plain file", "Put the file itself there."
-    )
+    """Return the error for a path that is not a regular file, such as a directory or a pipe."""
+    reason = f"{shell_quote(path)} is not a regular file"
+    return UserFacingError("usage.file", reason, "Use a regular file instead.")
 
 
 def replace_file(path: str, data: bytes) -> None:
-    """Write a file in one step, so that a crash leaves the old or the new one.  Its owner and mode stay.
+    """Create or replace a file atomically, so that a crash leaves either the old or the new content.
 
-    A link is itself replaced: somebody else may have put it there.
+    The file keeps its permissions, and also its owner if this process runs as root. If the path is a symbolic
+    link, the link itself is replaced, because an attacker may have created it to redirect the write.
     """
-    with _drafting(path, os.replace, mode=0o666) as file:
+    with _writing_atomically(path, os.replace, mode=0o666) as file:
         if os.path.exists(path) and not os.path.islink(path):
             _copy_access(os.lstat(path), file.name)
         file.write(data)
 
 
 def write_private_file(path: str, *, replace: bool) -> AbstractContextManager[BinaryIO]:
-    """Write a file that only its owner can read."""
-    return _drafting(path, os.replace if replace else os.link, mode=0o600)
+    """Return a context manager that atomically writes a file that only its owner can read.
+
+    If ``replace`` is false and the file already exists, leaving the context raises a ``UserFacingError``.
+    """
+    return _writing_atomically(path, os.replace if replace else os.link, mode=0o600)
 
 
 @contextmanager
-def _drafting(path: str, put: Callable[[str, str], None], *, mode: int) -> Iterator[BinaryIO]:
-    """Yield a file that appears whole or not at all, and outlasts a crash."""
+def _writing_atomically(path: str, install: Callable[[str, str], None], *, mode: int) -> Iterator[BinaryIO]:
+    """Yield a temporary file, then flush it to disk and call ``install`` to give it the name ``path``."""
     draft = f"{path}.{os.urandom(8).hex()}.draft"
     try:
         with _writing(path):
@@ -85,8 +97,8 @@ def _drafting(path: str, put: Callable[[str, str], None], *, mode: int) -> Itera
                 yield file
                 file.flush()
                 os.fsync(file.fileno())
-            put(draft, path)
-        with suppress(OSError):  # not every file system can
+            install(draft, path)
+        with suppress(OSError):  # Some file systems cannot sync a directory.
             directory = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
             try:
                 os.fsync(directory)
@@ -98,24 +110,26 @@ def _drafting(path: str, put: Callable[[str, str], None], *, mode: int) -> Itera
 
 
 def remove_file(path: str) -> None:
+    """Delete a regular file if it exists."""
     with _writing(path), suppress(FileNotFoundError):
         os.remove(path)
 
 
 @contextmanager
 def _writing(path: str) -> Iterator[None]:
-    """Spare a device or a pipe, and explain why the system cannot write a path."""
+    """Refuse to overwrite a special file, and convert an ``OSError`` to a user-facing error."""
     if os.path.exists(path) and not os.path.isfile(path):
         raise not_plain(path)
     try:
         yield
     except OSError as error:
         reason = f"{shell_quote(path)} cannot be written: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check that you may write in its directory.") from None
+        next_step = "Check that its directory exists and that you have permission to write there."
+        raise UserFacingError("usage.file", reason, next_step) from None
 
 
 def _copy_access(old: os.stat_result, path: str) -> None:
-    """A service must still be able to read a file that root has replaced."""
+    """Copy the old file's owner and mode, so that a service can still read a file that root has replaced."""
     if hasattr(os, "geteuid") and os.geteuid() == 0:
         os.chown(path, old.st_uid, old.st_gid, follow_symlinks=False)
     os.chmod(path, stat.S_IMODE(old.st_mode))

@@ -1,7 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls to servers that nobody trusts, with limits on addresses, size, and the time of the whole call.
+"""An HTTP client for untrusted servers, with limits on destination addresses, size, and total time.
 
-``HttpClient`` makes one call, and follows no redirect.  ``fetch`` and ``fetch_pieces`` download with it.
+``HttpClient`` sends one request and never follows redirects. ``fetch`` and ``fetch_pieces`` use it to
+download a file, and check every redirect.
+
+The client defends against three attacks. A server that sends its response very slowly is disconnected when
+the deadline for the whole request passes. A server that sends too much is stopped by a size limit. To prevent
+server-side request forgery (SSRF) and DNS rebinding, a caller can check every IP address of a host, and the
+client then connects only to the addresses that were checked. If a proxy is configured, the proxy resolves the
+host name again, so the last defense is incomplete.
 """
 
 import queue
@@ -29,18 +36,18 @@ REDIRECTS: Final = (301, 302, 303, 307, 308)
 _PORTS: Final = {"http": 80, "https": 443}
 _HOST: Final = re.compile(r"[A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]+\]")
 _TARGET: Final = re.compile(r"[!-~]*")
-_PIECE_BYTES: Final = 1 << 20
+_CHUNK_BYTES: Final = 1 << 20
 _MAX_HEAD_BYTES: Final = 1 << 14
 _MAX_LOOKUP_SECONDS_BEHIND_PROXY: Final = 2.0
 _FETCH_HEADERS: Final = {"User-Agent": "quorumseal", "Accept-Encoding": "identity"}
 
 
 class HttpRequestError(Exception):
-    """Its text says why.  It never shows the address, which may hold a secret."""
+    """An HTTP request failed. The message says why, and omits the URL because a URL can contain a secret."""
 
 
 class HttpUrl(Frozen):
-    """A parsed URL.  Its path may be a secret, so it is never shown."""
+    """A parsed URL. The path and query (``target``) can contain a secret, so ``repr()`` omits them."""
 
     secure: bool
     host: str
@@ -49,24 +56,25 @@ class HttpUrl(Frozen):
 
     @property
     def authority(self) -> str:
+        """The value of the Host header: the host, followed by the port unless it is the default."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == _PORTS["https" if self.secure else "http"] else f"{host}:{self.port}"
 
 
 def read_http_address(text: str) -> HttpUrl:
-    """Parse a URL with http or https, a host, no user and no fragment."""
+    """Parse an HTTP or HTTPS URL. Raise ``ValueError`` if it is invalid or has a user name or a fragment."""
     try:
         url = urlsplit(text)
         port = url.port
     except ValueError:
-        raise _no_address("a URL") from None
+        raise _invalid_url("a URL") from None
     if url.scheme not in _PORTS:
-        raise _no_address("http:// or https://")
+        raise _invalid_url("http:// or https://")
     host = url.netloc.rpartition(":")[0] if port is not None else url.netloc
     if not _HOST.fullmatch(host) or port == 0:
-        raise _no_address("a host, and no user or password")
+        raise _invalid_url("a host, and no user or password")
     if not _TARGET.fullmatch(text) or "#" in text:
-        raise _no_address("ASCII without spaces and without a fragment")
+        raise _invalid_url("ASCII without spaces and without a fragment")
     return HttpUrl(
         secure=url.scheme == "https",
         host=host.strip("[]"),
@@ -75,33 +83,33 @@ def read_http_address(text: str) -> HttpUrl:
     )
 
 
-def _no_address(expected: str) -> ValueError:
-    """Refuse an address without showing it: it may hold a secret."""
-    return ValueError(f"expected {expected}, got another address")
+def _invalid_url(expected: str) -> ValueError:
+    """Return the error for an invalid URL. The message omits the URL, which may contain a secret."""
+    return ValueError(f"invalid URL: expected {expected}")
 
 
 class HttpResponse(Frozen):
-    """The server's answer."""
+    """The status, headers, and optionally the body of an HTTP response."""
 
     status: int
     headers: Mapping[str, str]
-    """The names are in lower case."""
+    """The response headers, with lowercase names."""
     length: int = 0
-    """Of the body, if the server says."""
+    """The value of the Content-Length header, or 0 if the server did not send it."""
     body: bytes = b""
-    """Empty unless the caller asked for it."""
+    """The response body. It is empty unless the caller passed ``max_bytes`` to ``HttpClient.call``."""
 
 
 class HttpClient(Frozen):
-    """Calls servers for at most ``seconds`` each.  https goes through ``HTTPS_PROXY`` if that is set."""
+    """Sends HTTP requests, each limited to ``seconds``. HTTPS requests use ``HTTPS_PROXY`` if it is set."""
 
     seconds: float
     min_bytes_per_second: float = inf
-    """A download at this rate may take longer than ``seconds``."""
+    """A download that sustains at least this rate may take longer than ``seconds``."""
     tls: ssl.SSLContext | None = None
-    """None verifies servers by the authorities of this machine."""
+    """The TLS settings. By default, servers are verified with the system's certificate authorities."""
     check_address: Callable[[str], None] | None = None
-    """Gets each IP address of a host before a connection, and raises if that is forbidden."""
+    """A function that is called with each IP address of a host before connecting, and raises to forbid it."""
 
     def call(
         self,
@@ -112,37 +120,43 @@ class HttpClient(Frozen):
         *,
         max_bytes: int = 0,
     ) -> HttpResponse:
-        """Return the answer, whatever its status, with a body of at most ``max_bytes``."""
-        found = bytearray()
-        with self.open(method, url, headers, body) as (response, pieces):
-            for piece in pieces if max_bytes else ():
-                found += piece
-                if len(found) > max_bytes:
-                    raise HttpRequestError(f"it sends more than {max_bytes:,} bytes")
-        return replace(response, body=bytes(found))
+        """Send a request and return the response, even if its status indicates an error.
+
+        If ``max_bytes`` is 0, the response body is not read.
+
+        Raises:
+            HttpRequestError: If the request fails or times out, or the body is larger than ``max_bytes``.
+        """
+        received = bytearray()
+        with self.open(method, url, headers, body) as (response, chunks):
+            for chunk in chunks if max_bytes else ():
+                received += chunk
+                if len(received) > max_bytes:
+                    raise HttpRequestError(f"the server sent more than {max_bytes:,} bytes")
+        return replace(response, body=bytes(received))
 
     @contextmanager
     def open(
         self, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None = None
     ) -> Iterator[tuple[HttpResponse, Iterator[bytes]]]:
-        """Call, and yield the answer without its body, and the pieces of the body."""
+        """Send a request, and yield the response headers together with an iterator over the body's chunks."""
         end, connection = time.monotonic() + self.seconds, HTTPConnection(url.host, url.port)
 
-        def pieces(response: HTTPResponse) -> Iterator[bytes]:
+        def read_chunks(response: HTTPResponse) -> Iterator[bytes]:
             nonlocal end
             with _explaining_failure(lambda: end):
-                while piece := response.read1(_PIECE_BYTES):
-                    # No time is saved up: or a quick start would pay for hours of dripping.
-                    end = min(end + len(piece) / self.min_bytes_per_second, time.monotonic() + self.seconds)
-                    yield piece
+                while chunk := response.read1(_CHUNK_BYTES):
+                    # The extension is capped. Otherwise, a fast start would let the server stall for hours.
+                    end = min(end + len(chunk) / self.min_bytes_per_second, time.monotonic() + self.seconds)
+                    yield chunk
                 if response.length or time.monotonic() >= end:
-                    raise HttpRequestError("it sends half an answer")
+                    raise HttpRequestError("the server sent an incomplete response")
 
         if proxy := _find_proxy(url):
             self._check_behind_proxy(url)
-        client = replace(self, check_address=None) if proxy else self  # a proxy is often on this machine
-        to = proxy or url
-        with client.open_socket(to.host, to.port, lambda: end) as connected, closing(connection):
+        client = replace(self, check_address=None) if proxy else self  # A proxy often has a private address.
+        peer = proxy or url
+        with client.open_socket(peer.host, peer.port, lambda: end) as connected, closing(connection):
             with _explaining_failure(lambda: end):
                 connection.sock = connected
                 if proxy:
@@ -150,102 +164,118 @@ class HttpClient(Frozen):
                 if url.secure:
                     tls = self.tls or tls_context(None)
                     connection.sock = tls.wrap_socket(connected, server_hostname=url.host)
-                response = _ask(connection, method, url, headers, body)
-                if time.monotonic() >= end:  # the library takes a head that was cut off for a whole one
+                response = _send_request(connection, method, url, headers, body)
+                if time.monotonic() >= end:  # http.client treats headers that were cut off as complete.
                     response.close()
                     raise TimeoutError
             with closing(response):
-                named = {name.lower(): value for name, value in response.headers.items()}
-                answer = HttpResponse(status=response.status, headers=named, length=response.length or 0)
+                received = {name.lower(): value for name, value in response.headers.items()}
+                head = HttpResponse(status=response.status, headers=received, length=response.length or 0)
                 try:
-                    yield answer, pieces(response)
-                except OSError as error:  # such as a full disk, where the caller keeps the pieces
+                    yield head, read_chunks(response)
+                except OSError as error:  # For example, the disk filled up while the caller stored the body.
                     raise HttpRequestError(failure_text(error)) from None
 
     @contextmanager
     def open_socket(
         self, host: str, port: int, end: Callable[[], float] | None = None
     ) -> Iterator[socket.socket]:
-        """Connect, and close the connection when the time is over, even while a slow server still sends."""
-        last, over = time.monotonic() + self.seconds, threading.Event()
-        connected = self._connect(host, port)
-        handle = connected.dup()  # wrapping a socket in TLS takes its descriptor away
+        """Open a TCP connection that a watchdog thread shuts down at the deadline, even if data is arriving.
 
-        def cut() -> None:
-            while (left := (end() if end else last) - time.monotonic()) > 0:
-                if over.wait(left):
+        Args:
+            host: The host name or IP address of the server.
+            port: The TCP port.
+            end: Returns the current deadline as a ``time.monotonic()`` value. The default deadline is
+                ``seconds`` from now.
+        """
+        default_deadline, finished = time.monotonic() + self.seconds, threading.Event()
+        connected = self._connect(host, port)
+        handle = connected.dup()  # Wrapping the original socket in TLS will detach its file descriptor.
+
+        def shut_down_at_deadline() -> None:
+            while (remaining := (end() if end else default_deadline) - time.monotonic()) > 0:
+                if finished.wait(remaining):
                     return
             with suppress(OSError):
                 handle.shutdown(socket.SHUT_RDWR)
 
-        watch = threading.Thread(target=cut, daemon=True)
-        watch.start()
+        watchdog = threading.Thread(target=shut_down_at_deadline, daemon=True)
+        watchdog.start()
         try:
             with closing(connected):
                 yield connected
         finally:
-            over.set()
-            watch.join()
+            finished.set()
+            watchdog.join()
             handle.close()
 
     def _connect(self, host: str, port: int) -> socket.socket:
-        """The name is resolved once: a second answer of a hostile name server could be another address."""
-        end, reason = time.monotonic() + self.seconds, "no address is found for its name"
-        found = _resolve(host, self.seconds)
+        """Resolve a host name once, check its addresses, and connect to the first address that responds.
+
+        Resolving the name again would allow DNS rebinding, where the second answer is an unchecked address.
+        """
+        end, reason = time.monotonic() + self.seconds, "the host name could not be resolved"
+        addresses = _resolve(host, self.seconds)
         if self.check_address is not None:
-            for _, address in found:
+            for _, address in addresses:
                 self.check_address(address)
-        for family, address in found:
-            if (left := end - time.monotonic()) <= 0:
+        for family, address in addresses:
+            if (remaining := end - time.monotonic()) <= 0:
                 raise HttpRequestError(failure_text(TimeoutError()))
             try:
-                return _connect_to(family, address, port, left)
+                return _connect_to(family, address, port, remaining)
             except OSError as error:
                 reason = failure_text(error)
         raise HttpRequestError(reason)
 
     def _check_behind_proxy(self, url: HttpUrl) -> None:
-        """Check what this machine can tell of a host.  Perhaps only the proxy knows its name."""
+        """Check a host's IP addresses if local DNS knows them. Some names are known only to the proxy."""
         if self.check_address is None:
             return
         is_local = url.host.lower().rstrip(".").rpartition(".")[2] == "localhost"
         seconds = min(self.seconds, _MAX_LOOKUP_SECONDS_BEHIND_PROXY)
-        for _, each in _resolve("127.0.0.1" if is_local else url.host, seconds):
-            self.check_address(each)
+        for _, address in _resolve("127.0.0.1" if is_local else url.host, seconds):
+            self.check_address(address)
 
 
 def share_time(client: HttpClient) -> Callable[[], HttpClient]:
-    """Return a function that makes a client for each of several calls, which share the time of one."""
+    """Return a factory for copies of ``client`` that all share one deadline, ``client.seconds`` from now."""
     end = time.monotonic() + client.seconds
     return lambda: replace(client, seconds=max(end - time.monotonic(), 0))
 
 
 class FetchLimits(Frozen):
-    """What one call may cost, with all its redirects."""
+    """The limits on one download, including all its redirects."""
 
     max_bytes: int
     seconds: float
     min_bytes_per_second: float = inf
-    """A download that is this fast may take longer."""
+    """A download that sustains at least this rate may take longer than ``seconds``."""
     check: Callable[[str, str | None], None] | None = None
-    """Gets each URL, alone and then with each IP address of its host, and raises if that is forbidden."""
+    """A function that raises to forbid a URL. It gets None first, then each IP address of the host."""
 
 
 class ResponseChunk(Frozen):
-    """A part of an answer."""
+    """A part of a response body."""
 
     data: bytes
     left: int
-    """How many bytes follow, if the server says."""
+    """The number of bytes that remain, or 0 if the server did not send a Content-Length header."""
 
 
 def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
+    """Download a URL into memory, following redirects. Raise ``HttpRequestError`` if the download fails."""
     return b"".join(
         chunk.data for chunk in fetch_pieces(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
     )
 
 
 def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
+    """Download a URL, following redirects, and yield the body in chunks.
+
+    Raises:
+        HttpRequestError: If the request fails, the final status is not 200, or a limit is exceeded.
+    """
     next_client = share_time(
         HttpClient(seconds=limits.seconds, min_bytes_per_second=limits.min_bytes_per_second)
     )
@@ -255,33 +285,27 @@ def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
             url = urljoin(url, location).partition("#")[0]
             address, client = read_http_address(url), next_client()
         except ValueError:
-            raise HttpRequestError(
-                "its address is not http or https with a host and without a user"
-            ) from None
+            raise HttpRequestError("the URL is not http or https with a host and no user name") from None
         if limits.check is not None:
             limits.check(url, None)
             client = replace(client, check_address=partial(limits.check, url))
-        with client.open("GET", address, _FETCH_HEADERS) as (response, pieces):
+        with client.open("GET", address, _FETCH_HEADERS) as (response, chunks):
             if response.status in REDIRECTS and (location := response.headers.get("location", "")):
                 continue
             if response.status != HTTPStatus.OK:
-                raise HttpRequestError(f"it answers with HTTP status {response.status}")
+                raise HttpRequestError(f"the server responded with HTTP status {response.status}")
             done = 0
-            for data in pieces:
+            for data in chunks:
                 done += len(data)
                 if max(done, response.length) > limits.max_bytes:
-                    raise HttpRequestError(f"it sends more than {limits.max_bytes:,} bytes")
+                    raise HttpRequestError(f"the server sent more than {limits.max_bytes:,} bytes")
                 yield ResponseChunk(data=data, left=max(response.length - done, 0))
             return
-    raise HttpRequestError("it redirects too often")
+    raise HttpRequestError("the server redirected too many times")
 
 
-def _ask(
-    connection: HTTPConnection,
-    method: str,
-    url: HttpUrl,
-    headers: Mapping[str, str],
-    body: bytes | None,
+def _send_request(
+    connection: HTTPConnection, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None
 ) -> HTTPResponse:
     connection.putrequest(method, url.target, skip_host=True, skip_accept_encoding=True)
     length = {} if body is None else {"Content-Length": str(len(body))}
@@ -298,11 +322,11 @@ class _Proxy(Frozen):
 
 
 def _find_proxy(address: HttpUrl) -> _Proxy | None:
-    named = getproxies().get("https") if address.secure else None
-    if not named or proxy_bypass(address.authority):
+    proxy_url = getproxies().get("https") if address.secure else None
+    if not proxy_url or proxy_bypass(address.authority):
         return None
     with suppress(ValueError):
-        url = urlsplit(named if "://" in named else f"http://{named}")
+        url = urlsplit(proxy_url if "://" in proxy_url else f"http://{proxy_url}")
         if url.scheme == "http" and url.hostname:
             login = unquote(url.netloc.rpartition("@")[0])
             return _Proxy(host=url.hostname, port=url.port or _PORTS["http"], login=login)
@@ -310,35 +334,39 @@ def _find_proxy(address: HttpUrl) -> _Proxy | None:
 
 
 def _tunnel(connected: socket.socket, url: HttpUrl, proxy: _Proxy) -> None:
+    """Ask the proxy to open a tunnel to the URL's host, using the CONNECT method."""
     host = f"[{url.host}]" if ":" in url.host else url.host
     lines = [f"CONNECT {host}:{url.port} HTTP/1.1", f"Host: {host}:{url.port}"]
     if proxy.login:
         lines.append(f"Proxy-Authorization: Basic {b64encode(proxy.login.encode()).decode()}")
     connected.sendall("\r\n".join([*lines, "", ""]).encode())
-    answer = b""
-    while not answer.endswith(b"\r\n\r\n"):
-        piece = connected.recv(1)
-        if not piece or len(answer) > _MAX_HEAD_BYTES:
-            raise HttpRequestError("the proxy sends half an answer")
-        answer += piece
-    if re.match(rb"HTTP/1\.[01] 2\d\d", answer) is None:
-        raise HttpRequestError(f"the proxy answers with HTTP status {answer[9:12].decode('latin-1')!a}")
+    head = b""
+    while not head.endswith(b"\r\n\r\n"):
+        byte = connected.recv(1)
+        if not byte or len(head) > _MAX_HEAD_BYTES:
+            raise HttpRequestError("the proxy sent an incomplete response")
+        head += byte
+    if re.match(rb"HTTP/1\.[01] 2\d\d", head) is None:
+        raise HttpRequestError(f"the proxy responded with HTTP status {head[9:12].decode('latin-1')!a}")
 
 
 def _resolve(host: str, seconds: float) -> list[tuple[int, str]]:
-    """Return each IP address of a host with its family.  A slow name server keeps only its own thread."""
-    answer: queue.SimpleQueue[list[tuple[int, str]]] = queue.SimpleQueue()
+    """Return the address family and IP address of each DNS result, or an empty list if the lookup fails.
 
-    def look() -> None:
-        found: list[tuple[int, str]] = []
-        with suppress(OSError, UnicodeError):  # UnicodeError: an impossible host name
+    ``getaddrinfo`` has no timeout, so it runs in a separate thread that is abandoned after ``seconds``.
+    """
+    result: queue.SimpleQueue[list[tuple[int, str]]] = queue.SimpleQueue()
+
+    def look_up() -> None:
+        addresses: list[tuple[int, str]] = []
+        with suppress(OSError, UnicodeError):  # An invalid host name raises UnicodeError.
             rows = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-            found = [(family, str(address[0])) for family, *_, address in rows]
-        answer.put(found)
+            addresses = [(family, str(address[0])) for family, *_, address in rows]
+        result.put(addresses)
 
-    threading.Thread(target=look, name=f"looking up {host}", daemon=True).start()
+    threading.Thread(target=look_up, name=f"looking up {host}", daemon=True).start()
     with suppress(queue.Empty):
-        return answer.get(timeout=max(seconds, 0))
+        return result.get(timeout=max(seconds, 0))
     return []
 
 
@@ -355,29 +383,31 @@ def _connect_to(family: int, address: str, port: int, seconds: float) -> socket.
 
 @contextmanager
 def _explaining_failure(end: Callable[[], float]) -> Iterator[None]:
+    """Convert any exception in the ``with`` block to an ``HttpRequestError``."""
     try:
         yield
-    except Exception as error:  # a hostile server can make the library raise nearly anything
-        was_cut = time.monotonic() >= end()  # by open_socket
-        raise HttpRequestError(failure_text(TimeoutError() if was_cut else error)) from None
+    except Exception as error:  # A malicious server can make http.client raise almost any exception.
+        timed_out = time.monotonic() >= end()  # If so, the watchdog in open_socket caused the error.
+        raise HttpRequestError(failure_text(TimeoutError() if timed_out else error)) from None
 
 
 def failure_text(error: Exception) -> str:
+    """Describe a network error in a clause that can follow a colon, without quoting the server's response."""
     match error:
         case HttpRequestError():
             return str(error)
         case ssl.SSLCertVerificationError():
-            return f"its certificate cannot be trusted ({error.verify_message})"
+            return f"the server's certificate cannot be trusted ({error.verify_message})"
         case TimeoutError():
-            return "it does not answer in time"
+            return "the server did not respond in time"
         case OSError(strerror=str(reason)):
             return reason
         case _:
-            return "it gives no usable answer"
+            return "the server sent an invalid response"
 
 
 def tls_context(authorities: Path | None) -> ssl.SSLContext:
-    """Return the TLS settings that verify a server by a file's authorities, or by this machine's."""
+    """Return TLS settings that trust the CA certificates in a file, or the system's if the file is None."""
     context = ssl.create_default_context(cafile=None if authorities is None else str(authorities))
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     return context

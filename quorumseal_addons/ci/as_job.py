@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal request --as-job``: a job that has neither key nor home asks by its forge's token."""
+"""Implements ``quorumseal request --as-job``, with which a CI job requests a release using its OIDC token.
+
+The job needs neither a signing key nor an agent home directory.
+"""
 
 import os
 import re
@@ -20,7 +23,7 @@ from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
 from quorumseal_addons.ci.oidc_token import MAX_FETCH_SECONDS, JobRequestParams
 
 _MAX_TOKEN_BYTES: Final = 7000
-"""gRPC drops headers of 8 KiB."""
+"""The token is sent in a gRPC header, and gRPC rejects headers of 8 KiB or more."""
 
 
 def ask_as_job(
@@ -32,10 +35,13 @@ def ask_as_job(
     address: str | None,
     as_json: bool,
 ) -> None:
-    """Send a CI job's request to the coordinator at ``address``. If that is None, only print the audience."""
+    """Send a CI job's release request to the coordinator at ``address``.
+
+    If ``address`` is None, only print the audience (the ``aud`` claim) that the job's token must have.
+    """
     product, version = release
     digests = {name: digest_of(data) for name, data in evidence.items()}
-    ask = JobRequestParams(
+    params = JobRequestParams(
         product=product, version=version, artifacts=artifacts, evidence=digests, download=download
     )
     if address is not None:
@@ -43,37 +49,39 @@ def ask_as_job(
         message = StartForJobRequest(artifacts=listed, evidence=evidence)
         if download is not None:
             message.download = download
-        _send(address, ask, message)
+        _send(address, params, message)
     screen = Screen(sys.stdout)
     if as_json:
-        print_json({"done": True, "audience": ask.audience})
+        print_json({"done": True, "audience": params.audience})
     elif address is None:
-        sys.stdout.write(f"{ask.audience}\n")
+        sys.stdout.write(f"{params.audience}\n")
     else:
-        screen.say(Severity.WAITING, f"The coordinator has this job's request for {product} {version}.")
-        screen.command("Approvers run:", f"quorumseal approve {product}@{version}")
+        screen.say(Severity.WAITING, f"The coordinator received this job's request for {product} {version}.")
+        screen.command("To approve the release:", f"quorumseal approve {product}@{version}")
 
 
-def _send(address: str, ask: JobRequestParams, message: StartForJobRequest) -> None:
-    if not (place := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
-        reason = "--as-job takes HOST:PORT, or HOST:PORT/FINGERPRINT"
-        raise UserFacingError("usage.arguments", reason, "At the coordinator, quorumseal doctor shows it.")
-    token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_githubs_token(ask.audience)
-    if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
-        raise _no_token("what it has is none")
-    try:
-        start_for_job(
-            place[1], bytes.fromhex(place[2] or ""), f"Job {ask.product}@{ask.version} {token}", message
+def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -> None:
+    if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
+        reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"
+        raise UserFacingError(
+            "usage.arguments", reason, "To see it, run quorumseal doctor on the coordinator."
         )
+    token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_github_token(params.audience)
+    if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
+        raise _no_token("the value that it was given is not a valid token")
+    authorization = f"Job {params.product}@{params.version} {token}"
+    try:
+        start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message)
     except CoordinatorError as error:
         if error.code != "request.open_exists":
             raise
-        reason = "The coordinator refused: Your job has asked for this version with other files or evidence"
-        command = f"quorumseal cancel {ask.product}@{ask.version}"
-        raise UserFacingError(error.code, reason, "Run the job again after this:", command=command) from None
+        reason = "The coordinator already has an open request for this version with other files or evidence"
+        command = f"quorumseal cancel {params.product}@{params.version}"
+        next_step = "Cancel that request with this command, then run the job again:"
+        raise UserFacingError(error.code, reason, next_step, command=command) from None
 
 
-def _fetch_githubs_token(audience: str) -> str:
+def _fetch_github_token(audience: str) -> str:
     try:
         url = read_http_address(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
         login = {"Authorization": f"Bearer {os.environ['ACTIONS_ID_TOKEN_REQUEST_TOKEN']}"}
@@ -82,11 +90,11 @@ def _fetch_githubs_token(audience: str) -> str:
         )
         return FieldReader(read_json(response.body)).text("value")
     except KeyError:
-        raise _no_token("the forge offers none") from None
+        raise _no_token("the CI provider did not supply one") from None
     except (HttpRequestError, FormatError, ValueError):
-        raise _no_token("GitHub did not answer with one") from None
+        raise _no_token("GitHub did not return one") from None
 
 
-def _no_token(why: str) -> UserFacingError:
-    next_step = "At GitHub it needs id-token: write; at GitLab, QUORUMSEAL_TOKEN among its id_tokens."
-    return UserFacingError("usage.token", f"This job has no token: {why}", next_step)
+def _no_token(cause: str) -> UserFacingError:
+    next_step = "On GitHub, grant the job id-token: write. On GitLab, add QUORUMSEAL_TOKEN to its id_tokens."
+    return UserFacingError("usage.token", f"This job has no token: {cause}", next_step)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator resumes the requests of CI jobs that a policy change has interrupted.
+"""Resumes, in the coordinator, the release requests of CI jobs that a policy change has interrupted.
 
-A job has no key and has usually finished, so it cannot run ``request --reapprove``. The repeated request carries
-the job's original token. Approvers do not trust the coordinator: each agent checks that token again, against
-the new policy.
+A job has no key and has usually finished, so it cannot run ``request --reapprove``. The coordinator repeats
+the request with the job's original token instead. Approvers do not need to trust the coordinator for this,
+because each agent checks that token again under the new policy.
 """
 
 import logging
@@ -28,7 +28,7 @@ from quorumseal_addons.ci.job_review import check_job
 
 RETRY_SECONDS: Final = 15.0
 _FINAL_CODES: Final = ("job.token", "request.", "release.", "attachment.missing")
-"""Errors that a retry under the same policy would meet again."""
+"""Prefixes of the error codes that are permanent, because a retry under the same policy would fail again."""
 _log = logging.getLogger("ci")
 
 
@@ -40,6 +40,7 @@ class JobResumer:
         self._position = 0
 
     def follow(self, stop: threading.Event) -> None:
+        """Resume interrupted requests until ``stop`` is set. After a failure, report it and retry later."""
         while not stop.is_set():
             with reporting(self._host, "ci", "interrupted requests"):
                 self.work(wait_seconds=WAIT_SECONDS)
@@ -47,9 +48,13 @@ class JobResumer:
             stop.wait(RETRY_SECONDS)
 
     def work(self, *, wait_seconds: float = 0) -> None:
-        """Resume what a new policy has interrupted. Raise an error if a retry could still succeed."""
+        """Read new log entries and, if one of them is a policy, resume the interrupted job requests.
+
+        Raises:
+            UserFacingError: If a request could not be resumed, but a later retry might succeed.
+        """
         entries = self._host.entries(self._position, wait_seconds=wait_seconds)
-        # The first entry of a log is a policy, so a restarted coordinator also looks once.
+        # Every log starts with a policy entry, so a restarted coordinator also checks for requests once.
         if not any(logged.entry.type is EntryType.POLICY for logged in entries):
             self._position += len(entries)
             return
@@ -80,12 +85,11 @@ class JobResumer:
                 ceremony_state, cases_of(history, request.product, request.version)
             )
         attachments = self._host.attachments(attachments_of(request))
-        listed = (
-            named
-            for named in require_readable(ceremony_state.notes).evidence
-            if named.attachment in attachments
-        )
-        evidence = {named.name: attachments[named.attachment].content for named in listed}
+        evidence = {
+            file.name: attachments[file.attachment].content
+            for file in require_readable(ceremony_state.notes).evidence
+            if file.attachment in attachments
+        }
         is_same_log = ceremony_state.ceremony.policy.log.origin == state.policy.log.origin
         # Agents make the same check, so a request that fails it could never be approved.
         check_job(

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an approver's agent checks of a request that the coordinator has signed for a job."""
+"""The checks that an approver's agent runs on a request that the coordinator signed for a CI job.
+
+A compromised coordinator could sign any request in a job's name. These checks accept a request only if the CI
+provider's token covers the release that the request describes.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -18,30 +22,43 @@ from quorumseal_addons.ci.oidc_token import JobRequestParams, check_token, fetch
 def check_job(
     request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
 ) -> Finding:
-    """Return what the token proves.  ``at`` is when the log first took the request, before any resumption.
+    """Verify the job's token against the request, and return a finding that says what the token proves.
 
-    The finding's only quote is ``commit HASH``.  The agent compares that commit with the provenance.
+    The finding's only quote is ``commit HASH``. The agent compares that commit with the build provenance.
+
+    Args:
+        request: The release request that the coordinator signed for the job.
+        evidence: The content of the request's evidence files by name, including the token.
+        settings: The policy settings, which list the trusted jobs and the CI accounts of the signers.
+        at: The time when the log first recorded the request, even if the request was resumed later.
+
+    Raises:
+        UserFacingError: If the token does not cover the request, or the issuer's keys cannot be fetched.
     """
     job, notes = find_job(settings, request.product), require_readable(request_notes(request))
-    says_more = request.action is not Action.RELEASE or notes.reason or notes.supersedes
-    if request.signer != job.machine or says_more:
-        raise _error("The request says more than a job can")
+    exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.supersedes
+    if request.signer != job.machine or exceeds_token:
+        raise _error("The request contains more than a job is allowed to request")
     if TOKEN_FILE not in evidence:
         raise _error("The job's token is missing")
-    if len(evidence) != len(notes.evidence):  # or a report could be added, and shown only to others
+    # Otherwise, the coordinator could add a report to the request and show it to only some approvers.
+    if len(evidence) != len(notes.evidence):
         raise _error("Evidence is missing, so the token cannot be compared with it")
-    ask = JobRequestParams(
+    params = JobRequestParams(
         product=request.product,
         version=request.version,
         artifacts=request.artifacts,
         evidence={name: digest_of(data) for name, data in evidence.items() if name != TOKEN_FILE},
         download=notes.download,
     )
-    push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, ask, at=at)
-    if push.person != request.on_behalf_of:  # or whoever pushed could approve
-        raise _error(f"The token is {push.person}'s, but the request names {request.on_behalf_of}")
-    did = "pushed" if job.forge == "github" else "ran the job of"  # GitLab names whoever ran it last
-    says = f"{job.host} confirms: {push.person} {did} v{request.version}, and the job asked for these files"
+    push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, params, at=at)
+    if (
+        push.person != request.on_behalf_of
+    ):  # Otherwise, the person who pushed could approve their own release.
+        raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
+    # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
+    verb = "pushed" if job.forge == "github" else "ran the job for"
+    says = f"{job.host} confirms: {push.person} {verb} v{request.version}, and the job requested these files"
     return Finding(code="job", mark=Severity.PROVED, says=says, quotes=(f"commit {push.commit}",))
 
 

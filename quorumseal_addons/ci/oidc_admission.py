@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator signs a request for a job that has no key, if the job's token fits the policy."""
+"""Lets the coordinator sign a release request for a CI job whose OIDC token satisfies the policy."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ from quorumseal.rules.state import LogState
 from quorumseal.system.deadlines import plan_times
 from quorumseal.system.settings import reading_settings
 from quorumseal.wire.messages import at_most, read_object
-from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest as SentAsk
+from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
 from quorumseal_addons.ci.job_resumption import JobResumer
 from quorumseal_addons.ci.oidc_token import (
     IssuerKeys,
@@ -42,10 +42,11 @@ from quorumseal_addons.ci.oidc_token import (
 )
 
 MAX_KEYS_AGE: Final = timedelta(minutes=1)
-"""Nor does any number of callers make it ask an issuer sooner."""
+"""How long an issuer's keys are cached. Caching keeps callers from flooding the issuer with requests."""
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Run the coordinator's service for CI jobs, if ``coordinator.toml`` sets ``job_key`` under ``[ci]``."""
     with reading_settings(host.settings_file, "ci") as fields:
         if not fields.names():
             return
@@ -57,17 +58,18 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
 
 
 class OidcAdmission:
-    """Checks a job's token, and only then reads its ask."""
+    """Authenticates a CI job by its token, and only then parses and submits the job's request."""
 
     def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
         self._host, self._key = host, key
         self._fetches: dict[str, tuple[datetime, asyncio.Task[IssuerKeys]]] = {}
-        self._one_at_a_time = threading.Lock()
+        self._submit_lock = threading.Lock()
 
     async def admit(self, header: str, state: LogState) -> AdmittedJob:
-        if not (words := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
+        """Check a header of the form ``Job PRODUCT@VERSION TOKEN``, and return the authenticated job."""
+        if not (parts := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
             raise QuorumsealError("caller.token")
-        product, version, token = check_name(words[1]), check_version(words[2]), words[3].encode()
+        product, version, token = check_name(parts[1]), check_version(parts[2]), parts[3].encode()
         keys = await self._fetch_keys(find_job(require_readable(state.settings), product).issuer)
         push = open_token(
             token, keys, require_readable(state.settings), product, version, at=self._host.now()
@@ -76,7 +78,7 @@ class OidcAdmission:
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
 
     async def _fetch_keys(self, issuer: str) -> IssuerKeys:
-        """All callers share one fetch, also one that fails; and none holds a thread while it waits."""
+        """Return an issuer's keys. Callers share one fetch, even a failed one, and block no thread."""
         at = self._host.now()
         if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
             self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
@@ -86,75 +88,78 @@ class OidcAdmission:
         return fetch.result()
 
     def _start(
-        self, release: tuple[str, str], token: bytes, keys: IssuerKeys, state: LogState, sent: SentAsk
+        self,
+        release: tuple[str, str],
+        token: bytes,
+        keys: IssuerKeys,
+        state: LogState,
+        sent: StartForJobRequest,
     ) -> None:
         require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
         files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
-        ask = JobRequestParams(
+        params = JobRequestParams(
             product=release[0],
             version=release[1],
-            artifacts=tuple(read_object(each, Subject) for each in at_most(MAX_ARTIFACTS, sent.artifacts)),
+            artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
             evidence={name: digest_of(data) for name, data in files.items()},
             download=sent.download or None,
         )
-        with self._one_at_a_time:
+        with self._submit_lock:
             at = self._host.now()
-            person = check_token(token, keys, require_readable(state.settings), ask, at=at).person
-            if not self._is_asked(ask, token):
+            person = check_token(token, keys, require_readable(state.settings), params, at=at).person
+            if not self._is_already_requested(params, token):
                 files[TOKEN_FILE] = token
                 attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
-                request = _draft_request(ask, person, attached, state, at)
+                request = _draft_request(params, person, attached, state, at)
                 self._host.submit(sign_payload(write_payload(request), self._key), [*attached.values()])
 
-    def _is_asked(self, ask: JobRequestParams, token: bytes) -> bool:
-        """Whether it is open or approved.  Every member can read a token, so none opens a second request."""
+    def _is_already_requested(self, params: JobRequestParams, token: bytes) -> bool:
+        """Return whether an identical request from a job is already open or approved.
+
+        Every member can read the tokens in the log. To prevent a replay, such as reopening a rejected
+        request, this method raises ``job.used`` if the token belongs to a request that ended unapproved.
+        """
         with self._host.log() as (state, history):
-            cases, machines = (
-                cases_of(history, ask.product, ask.version),
-                require_readable(state.settings).job_machines,
-            )
-        for ceremony_state in (
-            ceremony_state for ceremony_state in reversed(cases) if ceremony_state.request.signer in machines
-        ):
-            named = [
-                evidence.attachment
-                for evidence in require_readable(ceremony_state.notes).evidence
-                if evidence.name == TOKEN_FILE
-            ]
-            for claims in (
-                _read_claims(attachment.content) for attachment in self._host.attachments(named).values()
-            ):
-                if ceremony_state.ending in (None, EndReason.COMMITTED) and claims["aud"] == ask.audience:
+            ceremonies = cases_of(history, params.product, params.version)
+            machines = require_readable(state.settings).job_machines
+        for ceremony_state in reversed(ceremonies):
+            if ceremony_state.request.signer not in machines:
+                continue
+            evidence = require_readable(ceremony_state.notes).evidence
+            token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
+            for attachment in self._host.attachments(token_digests).values():
+                claims = _read_claims(attachment.content)
+                if ceremony_state.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
                     return True
                 require(claims != _read_claims(token), "job.used", release=ceremony_state.release)
         return False
 
 
 def _read_claims(token: bytes) -> Any:
-    """Of a token that was checked.  Not its bytes tell it from others: a signature has several spellings."""
+    """Return the claims of an already verified token, which identify it regardless of how it is encoded."""
     return jwt.decode(token, options={"verify_signature": False})
 
 
 def _draft_request(
-    ask: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
+    params: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
 ) -> Request:
     deadline, expires = plan_times(
-        None, state.policy.find_rule(Action.RELEASE, ask.product), require_readable(state.settings), at=at
+        None, state.policy.find_rule(Action.RELEASE, params.product), require_readable(state.settings), at=at
     )
     evidence = tuple(
         Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()
     )
     return Request(
-        signer=find_job(require_readable(state.settings), ask.product).machine,
+        signer=find_job(require_readable(state.settings), params.product).machine,
         signed_at=at,
         policy=state.policy.digest,
         action=Action.RELEASE,
-        product=ask.product,
-        version=ask.version,
-        artifacts=ask.artifacts,
+        product=params.product,
+        version=params.version,
+        artifacts=params.artifacts,
         expires=expires,
         waivers=frozenset(),
         lifts=frozenset(),
         on_behalf_of=person,
-        notes=RequestNotes(deadline=deadline, download=ask.download, evidence=evidence).to_json(),
+        notes=RequestNotes(deadline=deadline, download=params.download, evidence=evidence).to_json(),
     )

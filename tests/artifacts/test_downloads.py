@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A requester's address leads neither into the signer's network, nor to waiting without end."""
+"""A requester's download URL can neither reach the signer's internal network nor stall the review."""
 
 import socket
 import time
@@ -38,16 +38,16 @@ def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, addr
         ("http://elsewhere.example/a", None),
         ("http://plain.acme.example/a", "10.0.0.1"),
         *(
-            ("https://elsewhere.example/a", each)
-            for each in (
+            ("https://elsewhere.example/a", address)
+            for address in (
                 *("127.0.0.1", "10.0.0.1", "169.254.169.254", "100.100.100.200", "224.0.0.1", "fe80::1%eth0"),
                 *("::ffff:10.0.0.1", "2002:a00:1::", "64:ff9b::a00:1", "fd00::1"),
                 *("fec0::1", "::10.0.0.1", "::ffff:0:a00:1", "64:ff9b:1::a00:1"),
             )
         ),
         *(
-            (f"https://mirror.acme.example/widget{each}", "10.0.0.1")
-            for each in ("-secrets/a", "/../admin", "/%2e%2e/admin", "/%252e%252e/admin", "/.\t./admin")
+            (f"https://mirror.acme.example/widget{suffix}", "10.0.0.1")
+            for suffix in ("-secrets/a", "/../admin", "/%2e%2e/admin", "/%252e%252e/admin", "/.\t./admin")
         ),
         ("http://plain.acme.example@localhost/a", "127.0.0.1"),
     ],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which of a signer's files are hashed for a request."""
+"""Tests which of a signer's local files are hashed for a request."""
 
 from pathlib import Path
 

@@ -52,7 +52,7 @@ class Published(NamedTuple):
 
 
 class Site:
-    """What the action can reach: the publisher's directory."""
+    """The publisher's directory, from which the action downloads bundles."""
 
     def __init__(self, directory: Path, address: str) -> None:
         self.directory, self.address = directory, address
@@ -75,7 +75,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the directory with the action as it is released, but for this machine alone."""
+    """Return the directory with the action as it is released, built only for this platform."""
     directory = tmp_path_factory.mktemp("built")
     target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
     run(ROOT / "scripts/build-action", target, DIST=str(directory))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``request --as-job``, with real processes."""
+"""Tests ``request --as-job`` with real processes."""
 
 from pathlib import Path
 
@@ -22,12 +22,12 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         stranger = run_job(team, "github", line, lambda audience: issuer.mint(audience, actor_id="7"))
         assert "The token's actor_id is not what the policy allows" in stranger.text
 
-        # The second way to a token, for the same ask.
+        # Send the same request again, obtaining the token in the other way.
         asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]
         assert [result.exit for result in asked] == [0, 0], asked
-        assert [(each["requester"], each["by_machine"]) for each in team.record("1.0")["requests"]] == [
-            ("alice", "pipelines")
-        ]
+        assert [
+            (request["requester"], request["by_machine"]) for request in team.record("1.0")["requests"]
+        ] == [("alice", "pipelines")]
         (runner / "widget-1.0.tar.gz").write_text("built again")
         assert "quorumseal cancel widget@1.0" in run_job(team, "github", line, issuer.mint).text
 
@@ -50,8 +50,8 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("options", "token", "says"),
     [
-        ("file --as-job host:1", "", "the forge offers none"),
-        ("file --as-job host:1", "a secret\n", "what it has is none"),
+        ("file --as-job host:1", "", "the CI provider did not supply one"),
+        ("file --as-job host:1", "a secret\n", "is not a valid token"),
         ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
         ("file --as-job host:1 --role release", "a.b.c", "and nothing else"),
         ("file --as-job host:1 --waive tests", "a.b.c", "and nothing else"),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A hostile coordinator signs what it likes with the key of the jobs' machine, ci.  Agents do not approve."""
+"""Agents refuse to approve requests that a malicious coordinator forges with the key for CI jobs."""
 
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
@@ -42,7 +42,7 @@ DESPITE_ALL = "--yes --reason Hurry. --accept-warnings job-unproved,evidence-mis
 
 
 class Acme:
-    """bob pushes.  rita is a machine here, which approves what it has built."""
+    """An organization in which bob pushes tags, and the machine signer rita approves what it has built."""
 
     def __init__(self, people: CliOrg, issuer: FakeOidcIssuer) -> None:
         self.people, self.issuer = people, issuer
@@ -59,7 +59,7 @@ class Acme:
     def ask(
         self, files: Mapping[str, bytes | None] = {}, notes: Mapping[str, Any] = {}, **changes: Any
     ) -> Request:
-        """Log the honest request, but for these changes."""
+        """Log a request that differs from the honest request by the given changes."""
         named = {"a.xml": REPORT, TOKEN_FILE: self.token(), **files}
         evidence = [Evidence(name=name, attachment=self.attach(data)) for name, data in named.items() if data]
         evidence += notes.get("evidence", ())
@@ -105,7 +105,7 @@ def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
         patch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
         shown = acme.people.run("alice", "review widget@1.0").text
     assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
-    assert "✓ github.com confirms: bob pushed v1.0, and the job asked for these files" in shown
+    assert "✓ github.com confirms: bob pushed v1.0, and the job requested these files" in shown
     assert f"commit {COMMIT}" in shown
     for name in ("alice", "carol"):
         acme.people.run(name, "approve widget@1.0 --yes")
@@ -124,16 +124,16 @@ def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: s
 @pytest.mark.parametrize(
     ("changes", "why"),
     [
-        ({"files": {"a.xml": b"forged"}}, "made for other files"),
-        ({"files": {"a.xml": None}}, "made for other files"),
-        ({"files": {"b.xml": REPORT}}, "made for other files"),
-        ({"notes": {"download": "https://evil.example/"}}, "made for other files"),
-        ({"on_behalf_of": "dan"}, "The token is bob's, but the request names dan"),
+        ({"files": {"a.xml": b"forged"}}, "issued for other files"),
+        ({"files": {"a.xml": None}}, "issued for other files"),
+        ({"files": {"b.xml": REPORT}}, "issued for other files"),
+        ({"notes": {"download": "https://evil.example/"}}, "issued for other files"),
+        ({"on_behalf_of": "dan"}, "The token belongs to bob, but the request names dan"),
         ({"files": {TOKEN_FILE: None}}, "token is missing"),
-        ({"files": {TOKEN_FILE: b"trust me"}}, "no token of a job"),
+        ({"files": {TOKEN_FILE: b"trust me"}}, "not a valid job token"),
         ({"notes": {"evidence": [Evidence(name="b.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
         ({"notes": {"evidence": [Evidence(name="a.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
-        ({"action": "break-glass"}, "says more than a job can"),
+        ({"action": "break-glass"}, "more than a job is allowed"),
     ],
 )
 def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: Any, why: str) -> None:
@@ -144,17 +144,17 @@ def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: A
 def test_nobody_approves_other_files_than_the_job_asked_for(acme: Acme) -> None:
     acme.people.build(b"worm")
     acme.ask(artifacts=(subject(ARTIFACT, b"worm"),))
-    acme.check_nobody_approves("made for other files")
+    acme.check_nobody_approves("issued for other files")
 
 
 def test_the_coordinator_adds_no_words_of_its_own(acme: Acme) -> None:
     acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
-    acme.check_nobody_approves("says more than a job can")
+    acme.check_nobody_approves("more than a job is allowed")
 
 
 def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
     acme.ask({TOKEN_FILE: acme.token(replace(ASK, version="0.9"))})
-    acme.check_nobody_approves("not of the tag v1.0")
+    acme.check_nobody_approves("not for the tag v1.0")
 
 
 def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme) -> None:
@@ -199,7 +199,7 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
         monkeypatch.setattr(f"signer_agent.review.{function}", fail)
     image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
     acme.ask(artifacts=(*ASK.artifacts, image))
-    acme.check_nobody_approves("made for other files")
+    acme.check_nobody_approves("issued for other files")
     assert acme.people.refused("alice", "review widget@1.0 --diff", ends=3).code == "job.token"
 
 
@@ -266,14 +266,14 @@ def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) 
     settings = acme.people.org.settings
     acme.people.org.change(notes=replace(settings, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
     acme.ask()
-    acme.check_nobody_approves("lets no job ask for widget")
+    acme.check_nobody_approves("does not allow any job to request widget")
 
 
 def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
     jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
     acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
     acme.ask()
-    acme.check_nobody_approves("says more than a job can")
+    acme.check_nobody_approves("more than a job is allowed")
 
 
 def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
@@ -319,7 +319,7 @@ def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check
 
 @pytest.fixture
 def interrupted(acme: Acme) -> Request:
-    """A job asked two hours ago and alice approved, so the token has long expired."""
+    """A job made a request two hours ago and alice approved, so the token has long expired."""
     request = acme.ask()
     acme.people.run("alice", "approve widget@1.0 --yes")
     acme.people.org.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.

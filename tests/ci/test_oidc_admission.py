@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a job, a stranger, and the thief of a token get from the coordinator."""
+"""Tests how the coordinator responds to a CI job, to a stranger, and to someone with a stolen token."""
 
 import threading
 from collections.abc import Iterator
@@ -40,7 +40,7 @@ ASK = JobRequestParams(
 
 
 class Entrance:
-    """A coordinator that has the key of ci."""
+    """A coordinator that holds the key of the machine signer ci."""
 
     def __init__(self, served: GrpcOrg, issuer: FakeOidcIssuer) -> None:
         self.served, self.issuer = served, issuer
@@ -92,7 +92,7 @@ def test_evidence_may_be_as_large_as_a_persons(entrance: Entrance) -> None:
 
 def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(entrance: Entrance) -> None:
     with ThreadPoolExecutor(4) as threads:
-        list(threads.map(entrance.send, [entrance.mint(jti=each) for each in "aabc"]))
+        list(threads.map(entrance.send, [entrance.mint(jti=jti) for jti in "aabc"]))
     (ceremony_state,) = entrance.cases()
     entrance.served.approve(ceremony_state.request)
     entrance.send(entrance.mint(jti="d"))

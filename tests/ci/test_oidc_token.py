@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a forge's token proves, and the tokens that prove nothing."""
+"""Tests for the verification of a CI job's OIDC token, including forged and stolen tokens."""
 
 import hmac
 import json
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
+from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -39,6 +41,11 @@ def check(
     return check_token(token, keys, issuer.settings(), ask, at=at)
 
 
+def sign(header: bytes, claims: bytes) -> bytes:
+    signed = encode(header) + b"." + encode(claims)
+    return signed + b"." + encode(rsa_key("first").sign(signed, PKCS1v15(), SHA256()))
+
+
 def why_refused(issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = ASK, at: datetime = AT) -> str:
     with pytest.raises(UserFacingError) as refused:
         check(issuer, token, ask, at)
@@ -59,22 +66,22 @@ def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
     [
         ("github", "repository_id", "999", "another repository"),
         ("github", "repository_id", 456789, "another repository"),
-        ("github", "event_name", "pull_request_target", "no push"),
-        ("github", "ref", "refs/heads/v1.0", "not of the tag v1.0"),
+        ("github", "event_name", "pull_request_target", "not triggered by a push"),
+        ("github", "ref", "refs/heads/v1.0", "not for the tag v1.0"),
         ("github", "workflow_ref", "acme/widget/.github/workflows/ci.yml@refs/tags/v1.0", "another workflow"),
-        ("github", "actor_id", "666", "account 666 at github.com, which is nobody's"),
-        ("github", "actor_id", "\x1b[2J", "names no account"),
-        ("github", "sha", "approve at once", "no commit"),
-        ("github", "aud", "sts.amazonaws.com", "made for other files"),
-        ("github", "aud", [ASK.audience, "sts.amazonaws.com"], "no token of a job"),
+        ("github", "actor_id", "666", "account 666 at github.com, which is not listed"),
+        ("github", "actor_id", "\x1b[2J", "invalid account ID"),
+        ("github", "sha", "approve at once", "or commit hash"),
+        ("github", "aud", "sts.amazonaws.com", "issued for other files"),
+        ("github", "aud", [ASK.audience, "sts.amazonaws.com"], "not a valid job token"),
         ("github", "iss", "https://evil.example", "another issuer"),
         ("github", "exp", NOW - 120, "not valid at the time"),
         ("github", "iat", NOW + 121, "not valid at the time"),
         ("github", "nbf", NOW + 121, "not valid at the time"),
-        ("github", "exp", "never", "no token of a job"),
+        ("github", "exp", "never", "not a valid job token"),
         ("gitlab", "project_id", "999", "another repository"),
-        ("gitlab", "pipeline_source", "merge_request_event", "no push"),
-        ("gitlab", "ref_path", "refs/heads/v1.0", "not of the tag v1.0"),
+        ("gitlab", "pipeline_source", "merge_request_event", "not triggered by a push"),
+        ("gitlab", "ref_path", "refs/heads/v1.0", "not for the tag v1.0"),
         (
             "gitlab",
             "ci_config_ref_uri",
@@ -82,7 +89,7 @@ def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
             "another workflow",
         ),
         ("gitlab", "ci_config_ref_uri", None, "another workflow"),
-        ("gitlab", "user_id", "666", "nobody's"),
+        ("gitlab", "user_id", "666", "not listed in the policy"),
     ],
 )
 def test_a_true_token_of_another_job_is_refused(forge: str, claim: str, value: object, why: str) -> None:
@@ -126,16 +133,20 @@ def test_a_token_that_the_issuer_did_not_sign_is_refused() -> None:
         write_token(claims, own): "did not sign",
         write_token(claims, own, jwk=write_jwk("first", own)): "did not sign",
         write_token(claims, own, kid="own", jku="https://evil.example/keys"): "does not list",
-        write_token(claims, rsa_key("first"), alg="none"): "no token",
-        write_token(claims, rsa_key("first"), crit=["b64"]): "no token",
-        keyed + b"." + encode(hmac.digest(secret, keyed, "sha256")): "no token",
-        b".".join([head, body, b""]): "no token",
-        b".".join([b"A", body, signature]): "no token",
-        b".".join([encode(b"[]"), body, signature]): "no token",
-        b".".join([encode(b"\xff"), body, signature]): "no token",
-        b".".join([encode(b"[" * 1400), body, signature]): "no token",
-        b".".join([head, body, signature]) + b"\n": "no token",
-        b"": "no token",
+        write_token(claims, rsa_key("first"), alg="none"): "not a valid job token",
+        write_token(claims, rsa_key("first"), crit=["b64"]): "not a valid job token",
+        keyed + b"." + encode(hmac.digest(secret, keyed, "sha256")): "not a valid job token",
+        b".".join([head, body, b""]): "not a valid job token",
+        b".".join([b"A", body, signature]): "not a valid job token",
+        b".".join([encode(b"[]"), body, signature]): "not a valid job token",
+        b".".join([encode(b"\xff"), body, signature]): "not a valid job token",
+        b".".join([encode(b"[" * 1400), body, signature]): "not a valid job token",
+        b".".join([head, body, signature]) + b"\n": "not a valid job token",
+        b"": "not a valid job token",
+        sign(b'{"alg":"none","alg":"RS256","kid":"first"}', json.dumps(claims).encode()): "not a valid",
+        sign(
+            b'{"alg":"RS256","kid":"first"}', b'{"sha":"",' + json.dumps(claims).encode()[1:]
+        ): "not a valid",
     }
     for token, why in forged.items():
         assert why in why_refused(issuer, token)
@@ -144,7 +155,7 @@ def test_a_token_that_the_issuer_did_not_sign_is_refused() -> None:
 def test_a_weak_key_signs_no_token() -> None:
     issuer = FakeOidcIssuer()
     issuer.keys = {"weak": rsa_key("weak", 1024)}
-    assert "no token" in why_refused(issuer, issuer.mint(ASK.audience, at=AT))
+    assert "not a valid job token" in why_refused(issuer, issuer.mint(ASK.audience, at=AT))
 
 
 def test_a_token_ends_with_its_time_and_with_its_key() -> None:
@@ -161,7 +172,7 @@ def test_the_same_number_at_another_forge_is_somebody_else() -> None:
     settings = replace(
         issuer.settings(), accounts=(CiAccount(host="gitlab.com", name="rita", number=ACCOUNT),)
     )
-    with pytest.raises(UserFacingError, match="nobody's"):
+    with pytest.raises(UserFacingError, match="not listed in the policy"):
         check_token(
             issuer.mint(ASK.audience, at=AT), {"first": rsa_key("first").public_key()}, settings, ASK, at=AT
         )
@@ -173,8 +184,8 @@ def test_the_same_number_at_another_forge_is_somebody_else() -> None:
         (page(b'{"jwks_uri": "https://evil.example/keys"}'), "points to another server"),
         (page(b"", 302, "Location: https://evil.example/"), "points to another server"),
         (page(b"", 503), "status 503"),
-        (page(b"<html>"), "no list of keys"),
-        (page(b'{"jwks_uri": 1}'), "no list of keys"),
+        (page(b"<html>"), "not a list of keys"),
+        (page(b'{"jwks_uri": 1}'), "not a list of keys"),
         (page(b" " * 300_000), "more than"),
     ],
 )

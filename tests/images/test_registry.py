@@ -211,5 +211,5 @@ def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> 
         b'{"layers": [], "fsLayers": []}',
         b'{"mediaType": "another", "manifests": []}',
     ):
-        with refuses("image.malformed", match="could take this for"):
+        with refuses("image.malformed", match="could be read either as"):
             FetchedManifest(data=said, media_type=INDEX).read()

@@ -124,7 +124,7 @@ def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: FakeRegis
         (Reply(endless=True), "more bytes than the image says"),
         (Reply(503), "answers with status 503"),
         (Reply(401), "does not let you read"),
-        (Reply(pause_seconds=2), "not answer in time"),
+        (Reply(pause_seconds=2), "not respond in time"),
     ],
 )
 def test_a_registry_that_withholds_a_layer_leaves_a_critical_finding_and_hides_no_setting(

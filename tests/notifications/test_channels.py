@@ -123,7 +123,10 @@ def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> N
             tmp_path, f'{MAIL}server = "127.0.0.1:{listener.getsockname()[1]}"\nsecurity = "plain"'
         )
         assert isinstance(channel, EmailChannel)
-        assert failure_of(replace(channel, login=("a", "b"))) == "no mail is sent (it gives no usable answer)"
+        assert (
+            failure_of(replace(channel, login=("a", "b")))
+            == "no mail is sent (the server sent an invalid response)"
+        )
 
 
 def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A file is read whole, and replacing one destroys nothing else."""
+"""Files are read completely, and replacing a file does not damage any other file."""
 
 import os
 import stat
@@ -20,7 +20,7 @@ def test_a_link_is_replaced_and_its_file_stays(tmp_path: Path) -> None:
 
 def test_a_special_file_is_not_replaced(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
-    with pytest.raises(UserFacingError, match="not a plain file"):
+    with pytest.raises(UserFacingError, match="not a regular file"):
         replace_file(str(tmp_path / "pipe"), b"new")
     assert (tmp_path / "pipe").is_fifo()
 

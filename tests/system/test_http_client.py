@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No server makes a call take longer, or hold more, than was allowed."""
+"""A malicious server cannot make a request exceed its limits on time and size."""
 
 import shutil
 import socket
@@ -46,10 +46,10 @@ def test_a_redirect_is_followed_without_reading_its_body() -> None:
         (page(b"", 404), "HTTP status 404"),
         (page(b"x" * 1001), "more than 1,000 bytes"),
         (chain([OK, b"\r\n"], repeat(b"x" * 999)), "more than 1,000 bytes"),
-        ([OK, b"Content-Length: 9\r\n\r\nhalf"], "half an answer"),
-        ([b"\x1b[2J\r\n"], "no usable answer"),
-        ([OK, b"Transfer-Encoding: chunked\r\n\r\n-ffffffffffffffffffff\r\nabc"], "no usable answer"),
-        (page(b"", 302, "Location: /"), "redirects too often"),
+        ([OK, b"Content-Length: 9\r\n\r\nhalf"], "incomplete"),
+        ([b"\x1b[2J\r\n"], "invalid response"),
+        ([OK, b"Transfer-Encoding: chunked\r\n\r\n-ffffffffffffffffffff\r\nabc"], "invalid response"),
+        (page(b"", 302, "Location: /"), "redirected too many times"),
         (page(b"", 302, "Location: file:///etc/passwd"), "not http or https"),
         (page(b"", 302, "Location: http://[:99999"), "not http or https"),
     ],
@@ -115,7 +115,7 @@ def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize(
     ("pieces", "why"),
-    [([OK], "half an answer"), (chain([OK], repeat(b"x" * 999)), "half an answer"), (page(b"", 407), "407")],
+    [([OK], "incomplete"), (chain([OK], repeat(b"x" * 999)), "incomplete"), (page(b"", 407), "407")],
 )
 def test_a_bad_proxy_gives_no_answer(
     monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
@@ -129,7 +129,7 @@ def test_a_bad_proxy_gives_no_answer(
 def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
     over = Event()
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait())
-    with pytest.raises(HttpRequestError, match="no address is found"):
+    with pytest.raises(HttpRequestError, match="could not be resolved"):
         get("http://slow.example/", seconds=0.05)
     over.set()
 
@@ -146,8 +146,8 @@ def test_a_call_carries_its_secrets_through_no_redirect() -> None:
     ("token", "start", "why"),
     [
         ("hunter2", OK + b"\r\n" + bytes(11), "more than 10 bytes"),
-        ("hunter2", OK, "in time"),  # half a head is no success, even if no body is wanted
-        ("hunter2\r\nEvil: 1", b"", "^it gives no usable answer$"),
+        ("hunter2", OK, "in time"),  # Incomplete headers are an error even if the body is not needed.
+        ("hunter2\r\nEvil: 1", b"", "^the server sent an invalid response$"),
     ],
 )
 def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: str) -> None:
@@ -179,5 +179,8 @@ def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -
     ],
 )
 def test_an_address_that_is_not_plain_http_is_refused_without_being_shown(url: str) -> None:
-    with pytest.raises(ValueError, match=r"got another address$"):
+    with pytest.raises(
+        ValueError,
+        match=r"^invalid URL: expected (a URL|http:// or https://|a host, .* password|ASCII .* fragment)$",
+    ):
         read_http_address(url)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/manuals/jobs.md, command by command, with any issuer of tokens."""
+"""Runs the commands in docs/manuals/jobs.md against any token issuer."""
 
 import json
 from collections.abc import Callable
@@ -11,7 +11,7 @@ from tests.harness.web import page, serving
 
 
 def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
-    """Found acme, where alice's pushes ask; return what --as-job takes."""
+    """Create acme, where a push by alice requests a release. Return the address for --as-job."""
     team.found()
     line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
     how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
@@ -27,12 +27,12 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
         settings.write('\n[ci]\njob_key = "pipelines/signing.key"\n')
     team.stop()
     team.serve()
-    team.run("bob", "list")  # after a start, it writes once a member's clock agrees
+    team.run("bob", "list")  # A restarted coordinator writes only after a member confirms its clock.
     return team.run(OPERATOR, "doctor", ends=None).text.partition("--as-job ")[2].split()[0]
 
 
 def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:
-    """Run ``quorumseal LINE`` on a machine without a home, which gets its token as that forge gives it."""
+    """Run ``quorumseal LINE`` without an agent home, passing the token as the CI provider would."""
 
     def give_token(head: str) -> list[bytes]:
         if "Authorization: Bearer runner\r\n" not in head:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a forge's runner does with shell steps, and the addresses that they ask."""
+"""Simulates how a CI runner executes shell steps, and the servers that those steps contact."""
 
 import os
 import re
@@ -47,7 +47,7 @@ def run_shell(
 
 
 def put_program(directory: Path, name: str, script: str) -> None:
-    """Let this script stand in for a program, for the steps that run in that directory."""
+    """Replace a program with a script for the steps that run in the given directory."""
     program = directory / "programs" / name
     program.parent.mkdir(parents=True, exist_ok=True)
     program.write_text(f"#!/bin/sh\n{script}\n")

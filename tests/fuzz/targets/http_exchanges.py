@@ -9,7 +9,7 @@ from typing import Final
 from unittest.mock import patch
 
 from quorumseal.frozen import Frozen
-from quorumseal.system.http_client import HttpUrl, _ask
+from quorumseal.system.http_client import HttpUrl, _send_request
 from tests.fuzz.targets.servers import _NEXT, answering
 
 NEXT: Final = _NEXT
@@ -32,9 +32,9 @@ def listening(answers: bytes) -> Iterator[list[RecordedRequest]]:
         to: HTTPConnection, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None
     ) -> HTTPResponse:
         calls.append(RecordedRequest(method, url, headers, body))
-        return _ask(to, method, url, headers, body)
+        return _send_request(to, method, url, headers, body)
 
-    with answering(answers), patch("quorumseal.system.http_client._ask", ask):
+    with answering(answers), patch("quorumseal.system.http_client._send_request", ask):
         yield calls
 
 
