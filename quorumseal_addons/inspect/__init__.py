@@ -1,18 +1,70 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Looks into artifacts and evidence.  It finds signs of attack, and never clears a release.
+"""Inspects the artifacts and evidence of a release, and reports signs of an attack to the approvers.
 
-One principle governs all readers: whatever an installer could act on is either shown to the approver or
-reported as an alarm, the most severe kind of finding.  It has three consequences (see ADR 31).
+Inspection never declares a release safe. A requester can run the same checks and adjust a malicious release
+until no sign is left, so the best possible result is that nothing known was found.
 
-* An archive must have exactly one reading.  A reader accepts only the subset of a format on which installers
-  agree, accounts for every byte, and raises ``AmbiguousArchiveError`` for everything else.  It never guesses
-  which installer will be used.
-* The comparison drops nothing that an installer uses.  Names are compared as they are stored, apart from
-  version numbers in top-level directories.  Modes, owners, links and empty directories are compared too.
-* Where a package can configure a tool, as with npm's ``publishConfig``, the harmless settings are listed and
-  every other setting is an alarm.
+Theory of operation
+===================
 
-The ``inspector`` is the child process that a review asks, and ``compare_command`` the same for anybody.
-``formats`` read archives, ``installers`` know what runs by itself, ``contents`` says what is new, and
-``evidence`` what reports say.  Hostile bytes are read under ``confinement``.
+An approver cannot read a whole release, but can usually read what changed. Most supply-chain attacks add
+something that the previous release did not have, such as an install script, a dependency, or a line of
+obfuscated code. This package finds such additions and reports them as *findings*. A finding has a stable
+code, a severity, one line of text, and quotes from the release. Critical findings and warnings must be
+accepted explicitly by the approver. The findings are signed together with the approver's decision.
+
+An inspection has three stages. First, the readers in ``formats`` turn each artifact into an *inventory*: the
+name, size, digest, and mode of every file, plus the text of the few files that tell an installer what to run
+or download. Second, ``contents`` compares that inventory with the inventory of the *baseline*, using the
+knowledge of npm, pip, Java, dpkg, and container runtimes in ``installers``. Third, the findings are merged so
+that each code appears once, which prevents a flood of trivial findings from displacing an important one.
+Separately, ``evidence`` evaluates the reports that the requester attached, and ``diff`` shows the changed
+lines if the approver asks for them.
+
+The baseline
+------------
+
+The baseline is the most recent release that a full quorum approved and that is still valid, according to the
+agent's own replica of the log. Its files are identified by digest, and its inventory is always computed
+locally. An inventory from the coordinator or from a colleague could already list the attacker's install
+script, which would then not look new. If the baseline is unavailable, the release is compared with an empty
+inventory. An attacker who removes the baseline therefore causes more findings, not fewer (ADR 17).
+
+Parser differentials
+--------------------
+
+Approvers see our description of an artifact, but users get whatever their installer extracts from it. An
+attacker who can make the two differ can get hidden code approved. One principle therefore governs all
+readers: whatever an installer could act on is either shown to the approver or reported as a critical finding.
+The principle has three consequences (ADR 31).
+
+* An archive must have exactly one interpretation. A reader accepts only the subset of a format on which
+  installers agree, accounts for every byte, and raises ``AmbiguousArchiveError`` for everything else. It
+  never guesses which installer will be used. This is why we do not read with ``tarfile`` or ``zipfile``.
+* The comparison drops nothing that an installer uses. Names are compared as they are stored, apart from
+  version numbers in top-level directories. Modes, owners, links, and empty directories are compared too.
+* Where a package can configure a tool, as with npm's ``publishConfig``, the harmless settings are listed, and
+  every other new setting is a critical finding.
+
+Process isolation
+-----------------
+
+An artifact may be crafted to exploit a parser or to exhaust time and memory, so it is never parsed in the
+process that has access to the signing key. For each review, the agent starts ``inspector`` as a child
+process. The inspector forks a sandboxed process for each artifact, for each comparison, and for the evidence
+(see ``sandbox`` and ADR 16). A sandboxed process has limits on time and memory and, on Linux, can make almost
+no system calls. If it is compromised, it can return false findings, but it cannot mark anything as verified.
+
+The sandbox has limits. A sandboxed process cannot import modules, so decoders must be loaded before the fork.
+The Sigstore library and the registry client run in the inspector itself, and so does the line-by-line
+comparison in the diff worker. Those processes have no key, but they are not sandboxed.
+
+Failures
+--------
+
+Inspection fails closed, because an attacker must gain nothing by making it fail. An artifact that cannot be
+parsed completely and a comparison that crashes or times out are critical findings. Unreadable evidence
+causes a warning, and prevents the checks that depend on evidence from passing.
+
+``compare_command`` offers the same comparison on the command line, without a coordinator or a request.
 """

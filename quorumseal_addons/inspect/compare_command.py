@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal compare``."""
+"""The ``quorumseal compare`` command, which compares two artifacts without a coordinator or a request."""
 
 import os
 import re
@@ -25,15 +25,17 @@ from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 
 ABOUT: Final = """\
-Show what is new in an artifact since the release before, the worst first. It
-reads npm, Python, Java and Debian packages, other archives, and container
-images. Exit code 3 means that something needs an explanation; 0 does not mean
-that it is harmless.
+Compare an artifact with an earlier version and list the findings, most severe
+first. Supports npm, Python, Java, and Debian packages, other tar and zip
+archives, and container images. The exit code is 3 if there are any warnings or
+critical findings. Exit code 0 does not mean that the artifact is safe.
 
   quorumseal compare widget-1.0.tgz widget-1.1.tgz --source v1.1
   quorumseal compare widget-1.0.tgz widget-1.1.tgz --diff"""
 
-_NOT_CLEARED: Final = "No known sign of attack. No program judged what the code does."
+_NO_WARNINGS: Final = (
+    "Found no known signs of an attack. Quorumseal does not assess whether the code is safe."
+)
 _MAX_SECONDS: Final = 900
 
 
@@ -45,45 +47,48 @@ class Options(CommandOptions, DiffOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
+    """Add the command's arguments to its parser."""
     add = parser.add_argument
-    add("old", nargs="?", metavar="OLD", help="the artifact before; without it, everything counts as new")
-    add("new", metavar="NEW", help="a file, or an image as REGISTRY/NAME:TAG")
+    add("old", nargs="?", metavar="OLD", help="the earlier version; if omitted, all contents count as new")
+    add("new", metavar="NEW", help="the artifact to inspect: a file, or an image as REGISTRY/NAME:TAG")
     add_diff_options(parser)
 
 
 def run(options: Options) -> int:
+    """Print the findings or the diff, and return an exit code that shows whether there are warnings."""
     names = [name for name in (options.old, options.new) if name is not None]
     images, until = [*filter(_is_image, names)], time.monotonic() + _MAX_SECONDS
     wants_diff = options.diff or options.html
     if images and (images != names or options.repository or wants_diff):
-        reason = "An image in a registry is compared only with another one there, and not line by line"
+        reason = "An image in a registry cannot be compared with a file, or with --diff, --html, or --source"
         command = "skopeo copy docker://IMAGE docker-archive:FILE"
-        raise UserFacingError("usage.arguments", reason, "Save it as a file:", command=command)
+        raise UserFacingError("usage.arguments", reason, "Save the image as a file first:", command=command)
     if wants_diff:
-        return _show_change(names, options, until)
+        return _show_diff(names, options, until)
     findings = _compare_images(names, until) if images else _compare_files(names, options.repository, until)
     findings = sorted([*findings, *list_sandbox_findings()], key=lambda finding: finding.mark.rank)
-    warnings = [each for each in findings if each.is_warning]
+    warnings = [finding for finding in findings if finding.is_warning]
     if options.json:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})
     else:
         screen = Screen(sys.stdout)
         screen.say(*_describe(warnings, as_name(Path(options.new).name)))
         draw_unsigned_findings(screen, findings)
-        screen.command("See every name:", _again(options, "--json"))
+        screen.command("To list the findings in full:", _command_with(options, "--json"))
         if not images:
-            screen.command("Read the change:", _again(options, "--diff"))
+            screen.command("To view the diff:", _command_with(options, "--diff"))
     return ExitCode.REFUSED if warnings else ExitCode.DONE
 
 
-def _again(options: Options, option: str) -> str:
+def _command_with(options: Options, option: str) -> str:
+    """Return the command line that the user typed, with ``option`` added."""
     return " ".join(["quorumseal compare", option, *map(shell_quote, options.typed[1:])])
 
 
-def _show_change(paths: Sequence[str], options: Options, until: float) -> int:
+def _show_diff(paths: Sequence[str], options: Options, until: float) -> int:
     from quorumseal.addon_api.diffs import DiffFormat, show_diff
     from quorumseal_addons.inspect.diff.packages import read_files
-    from quorumseal_addons.inspect.diff.screen import draw_in_form
+    from quorumseal_addons.inspect.diff.screen import render_diff
 
     change = read_files(
         paths, read_source_files(options.repository) if options.repository else None, until=until
@@ -92,18 +97,18 @@ def _show_change(paths: Sequence[str], options: Options, until: float) -> int:
     stream = sys.stderr if options.json else sys.stdout
     if form is DiffFormat.PAGE:
         Screen(stream).say(*_describe(change.warnings, as_name(Path(paths[-1]).name)))
-    shown = show_diff(draw_in_form(change, form, look_of(stream, os.environ)), form, stream)
+    shown = show_diff(render_diff(change, form, look_of(stream, os.environ)), form, stream)
     if options.json:
         print_json(
             {"needs_explanation": bool(change.warnings), "findings": plain(change.findings), "diff": shown}
         )
     elif form is DiffFormat.SCREEN:
-        Screen(stream).command("In a browser:", _again(options, "--html"))
+        Screen(stream).command("To view the diff in a browser:", _command_with(options, "--html"))
     return ExitCode.REFUSED if change.warnings else ExitCode.DONE
 
 
 def _is_image(name: str) -> bool:
-    """Whether an argument names an image in a registry: no such file, and a tag or digest."""
+    """Return whether an argument is an image reference: it has a tag or digest, and no such file exists."""
     return re.search(r"\w[:@]\w[^/]*$", name) is not None and not os.path.exists(name)  # noqa: PTH110
 
 
@@ -127,5 +132,5 @@ def _compare_files(paths: Sequence[str], source: str | None, until: float) -> li
 
 def _describe(warnings: Sequence[Finding], name: str) -> tuple[Severity, str]:
     if not warnings:
-        return Severity.UNKNOWN, _NOT_CLEARED
-    return warnings[0].mark, f"{count_text(len(warnings), 'warning')} about {name}"
+        return Severity.UNKNOWN, _NO_WARNINGS
+    return warnings[0].mark, f"Found {count_text(len(warnings), 'warning')} for {name}."

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Findings as this add-on makes them: with all their quotes at first, and in the end one for each code."""
+"""Creates and merges findings, and passes them from a sandboxed process to its parent.
+
+A finding starts with all of its quotes. Before findings are signed, ``merge_findings`` reduces them to one
+for each code. Other people read the signed text, so it must never say "you" or "this computer."
+"""
 
 import json
 from collections.abc import Iterable
@@ -11,68 +15,84 @@ from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.findings import MAX_FINDING_CHARS, MAX_QUOTES, Finding
 from quorumseal.record.severity import Severity
 
-NOT_JUDGED: Final = Finding(
-    code="not-judged", mark=Severity.UNKNOWN, says="No program judged what the code does"
+NOT_ASSESSED: Final = Finding(
+    code="not-judged", mark=Severity.UNKNOWN, says="Quorumseal does not assess whether the code is safe"
 )
-"""The calmest verdict.  There is no all-clear: a requester can try until no sign is left."""
+"""The best possible verdict. A release is never declared safe, because an attacker can keep adjusting it
+until it causes no findings."""
 _MAX_TEXT_CHARS: Final = 2_000
 _ROOM_FOR_COUNTS: Final = 40
 
 
-def alarm(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def critical(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+    """Return a critical finding, which is the most severe kind."""
     return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))
 
 
 def warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+    """Return a warning, which an approver must accept in order to approve."""
     return Finding(code=code, mark=Severity.WARNING, says=says, quotes=tuple(quotes))
 
 
 def claim(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+    """Return a finding that repeats someone's claim without verifying it."""
     return Finding(code=code, mark=Severity.CLAIM, says=says, quotes=tuple(quotes))
 
 
 def fact(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+    """Return an informational finding."""
     return Finding(code=code, mark=Severity.FACT, says=says, quotes=tuple(quotes))
 
 
-def place_finding(finding: Finding, where: str) -> Finding:
-    """Say of which artifact or platform it is."""
+def label_finding(finding: Finding, where: str) -> Finding:
+    """Return the finding with its quotes prefixed by ``where``, the name of an artifact or platform."""
     return replace(finding, quotes=tuple(f"{where}: {quote}" for quote in finding.quotes) or (where,))
 
 
 def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
-    """Return the worst of each code, which counts what it leaves out: a flood must push nothing aside."""
+    """Return one finding for each code: the most severe one, with a count of those that were omitted.
+
+    Merging prevents an attacker from displacing an important finding with a flood of similar ones.
+    """
     by_code = dict[str, list[Finding]]()
-    for each in sorted(findings, key=lambda finding: finding.mark.rank):
-        by_code.setdefault(each.code, []).append(each)
-    return [_merge(alike) for alike in by_code.values()]
+    for finding in sorted(findings, key=lambda finding: finding.mark.rank):
+        by_code.setdefault(finding.code, []).append(finding)
+    return [_merge(same_code) for same_code in by_code.values()]
 
 
-def _merge(alike: list[Finding]) -> Finding:
-    worst = alike[0]
+def _merge(same_code: list[Finding]) -> Finding:
+    worst = same_code[0]
     quotes = [
-        *dict.fromkeys(quote for finding in alike if finding.says == worst.says for quote in finding.quotes)
+        *dict.fromkeys(
+            quote for finding in same_code if finding.says == worst.says for quote in finding.quotes
+        )
     ]
-    others = len({finding.says for finding in alike}) - 1
+    others = len({finding.says for finding in same_code}) - 1
     counts = f" ({MAX_QUOTES} of {len(quotes):,} shown)" if len(quotes) > MAX_QUOTES else ""
-    counts += f"; and {others:,} more like it" if others else ""
+    counts += f"; and {others:,} more of this kind" if others else ""
     says = worst.says[: MAX_FINDING_CHARS - _ROOM_FOR_COUNTS] + counts if counts else worst.says
     return replace(worst, says=_clean(says), quotes=tuple(map(_clean, quotes[:MAX_QUOTES])))
 
 
 def _clean(text: str) -> str:
-    """Return what a document can hold.  White space must not push a command out of sight."""
+    """Make text valid for a signed document. Whitespace is collapsed so that it cannot hide a command."""
     return normalize("NFC", " ".join(text.split())[:_MAX_TEXT_CHARS].encode(errors="replace").decode())
 
 
 def write_answer(findings: Iterable[Finding], **lists: Iterable[str]) -> bytes:
-    """Return the answer of a confined process."""
+    """Encode findings and named lists of strings as the output of a sandboxed process."""
     rows = [[finding.code, finding.mark, finding.says, *finding.quotes] for finding in findings]
     return json.dumps([rows, {name: sorted(texts) for name, texts in lists.items()}]).encode()
 
 
 def read_answer(answer: bytes) -> tuple[list[Finding], dict[str, list[str]]]:
-    """Raise ``ValueError`` if there is none.  A process that was taken over can lie, but prove nothing."""
+    """Decode the findings and lists that a sandboxed process wrote with ``write_answer``.
+
+    A compromised process can return false findings, but it is not allowed to mark any of them as verified.
+
+    Raises:
+        ValueError: The output is empty or malformed, or contains a verified or pending finding.
+    """
     try:
         rows, lists = json.loads(answer)
         findings = [
@@ -81,9 +101,9 @@ def read_answer(answer: bytes) -> tuple[list[Finding], dict[str, list[str]]]:
             )
             for code, mark, says, *quotes in rows
         ]
-        texts = {name: [str(each) for each in listed] for name, listed in lists.items()}
+        texts = {name: [str(item) for item in listed] for name, listed in lists.items()}
     except Exception as error:
-        raise ValueError("the answer is damaged") from error
+        raise ValueError("the output of the sandboxed process is malformed") from error
     if any(finding.mark in (Severity.PROVED, Severity.WAITING) for finding in findings):
-        raise ValueError("the answer claims a proof")
+        raise ValueError("the output of the sandboxed process claims that a finding is verified")
     return findings, texts

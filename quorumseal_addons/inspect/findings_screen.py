@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Findings at the terminal, before they are shortened for an approval."""
+"""Prints findings in the terminal for the ``compare`` command and for diffs."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -14,6 +14,7 @@ _MAX_QUOTED_LINES: Final = 4
 
 
 def draw_unsigned_findings(screen: Screen, findings: Sequence[Finding]) -> None:
+    """Print findings that have not been merged or shortened for signing, and count what does not fit."""
     for finding in findings[:_MAX_SHOWN_FINDINGS]:
         screen.say(finding.mark, visible(finding.says), indent=GAP)
         for quote in finding.quotes[:MAX_QUOTES]:

@@ -93,7 +93,7 @@ def approve(team: ProcessOrg, files: Path, version: str) -> None:
     release, directory = f"quorumseal@{version}", shlex.quote(str(files))
     sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {directory}")
-    expect("the inspector reads the list of components", "packages inside" in shown)
+    expect("the inspector reads the list of components", "packages listed" in shown)
     record = team.run("alice", f"show {release} --json", ends=None).json["record"]
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 

@@ -99,11 +99,11 @@ def image(
         files = dict(zip(names, layers, strict=True))
         return tar(
             *(
-                entry(*each)
-                for each in ({f"{0:064x}.json": settings, "manifest.json": manifest} | files).items()
+                entry(*item)
+                for item in ({f"{0:064x}.json": settings, "manifest.json": manifest} | files).items()
             )
         )
     listed = [add(gzip.compress(layer), "layer.v1.tar+gzip") for layer in layers]
     document = {"config": add(settings, "config.v1+json"), "layers": listed}
     index = {"manifests": [add(json.dumps(document).encode(), "manifest.v1+json")]}
-    return tar(*(entry(*each) for each in blobs.items()), entry("index.json", json.dumps(index)))
+    return tar(*(entry(*item) for item in blobs.items()), entry("index.json", json.dumps(index)))

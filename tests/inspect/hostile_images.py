@@ -227,12 +227,12 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     ),
     "a layer of an unknown type": (_with_layers(EVIL, LayerDraft(UNDO, "text/plain")), "runtimes skip"),
     "a layer without a diff ID": (_with_layers(EVIL, LayerDraft(UNDO, diff_id="")), "numbers of layers"),
-    "another layer's diff ID": (_with_layers(LayerDraft(UNDO, diff_id=digest_of(EVIL))), "digests that its"),
+    "another layer's diff ID": (_with_layers(LayerDraft(UNDO, diff_id=digest_of(EVIL))), "digests that the"),
     "an undeclared compression": (_with_layers(LayerDraft(EVIL, compress=compress)), "size and compression"),
     "a false size": (_with_layers(LayerDraft(EVIL, descriptor={"size": 1024})), "size and compression"),
     "a layer that is compressed twice": (
         _with_layers(LayerDraft(EVIL, f"{LAYER}+gzip", lambda data: compress(compress(data)))),
-        "only some runtimes undo",
+        "only some runtimes can decompress",
     ),
     "a layer on another server": (
         _with_layers(LayerDraft(UNDO, descriptor={"urls": ["http://127.0.0.1:9/layer"]})),
@@ -298,11 +298,11 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     ),
     "an attestation whose statement is a tar that only Go reads": (
         lambda draft: add_attestation(draft, with_unterminated_checksum(EVIL)),
-        "damaged",
+        "corrupt",
     ),
     "an attestation whose statement is both JSON and a tar": (
         lambda draft: add_attestation(draft, _write_statement_that_is_a_tar()),
-        "damaged",
+        "corrupt",
     ),
     "an attestation without a statement": (lambda draft: add_attestation(draft, b"{}"), "as if it were an"),
     "an attestation with a command": (
@@ -341,11 +341,11 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         "two manifests disagree",
     ),
     "blobs under each other's names": (_swap_blobs, "digest in its name"),
-    "a layer that is a hard link": (_link_layer, "hard link to something other"),
-    "an extra file in a layout": (lambda draft: draft.files.update(README=b"Hello"), "not laid out like"),
+    "a layer that is a hard link": (_link_layer, "hard link points to something other"),
+    "an extra file in a layout": (lambda draft: draft.files.update(README=b"Hello"), "its layout is unusual"),
     "an extra file in a Docker archive": (
         _add_file_to_docker_archive,
-        "not laid out like",
+        "its layout is unusual",
     ),
     "a whiteout through a link": (_with_layers(EVIL, tar(entry("bin/.wh.evil"))), "below a link"),
     "a file replaced through a link": (
@@ -392,7 +392,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     ),
     "a hard link that adds the set-uid bit": (
         _with_layers(tar(entry("shell", "shell"), entry("copy", kind=LNKTYPE, link="shell", mode=0o4755))),
-        "other permissions",
+        "different permissions",
     ),
 }
 """By name: how an attack changes an image, and a part of the reason for which the image is then refused."""

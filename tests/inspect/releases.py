@@ -7,7 +7,7 @@ from tests.inspect.archives import entry, tgz
 
 
 def package(version: str, **scripts: str) -> bytes:
-    """Return an npm package; ``postinstall="node setup.js"`` gives the alarm ``install-script``."""
+    """Return an npm package; a ``postinstall`` script causes the critical finding ``install-script``."""
     manifest = json.dumps({"name": "widget", "version": version, "scripts": scripts})
     return tgz(entry("package/package.json", manifest), entry("package/index.js", f"// {version}"))
 

@@ -22,5 +22,5 @@ def sample(*artifacts: LocalFile, **changes: Any) -> InspectionInput:
 
 
 def codes_of(asked: InspectionInput) -> set[str]:
-    """Return those of warnings and alarms."""
+    """Return the codes of the warnings and critical findings."""
     return {finding.code for finding in examine(asked).findings if finding.is_warning}

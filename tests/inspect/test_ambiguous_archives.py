@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whatever an installer could act on is either shown to the approver or reported as an alarm."""
+"""Whatever an installer could act on is either shown to the approver or reported as a critical finding."""
 
 import gzip
 import json
@@ -94,16 +94,20 @@ def test_an_ambiguous_archive_is_an_alarm_that_says_what_to_do(
     tmp_path: Path, name: str, data: bytes
 ) -> None:
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
-    alarms = {finding.code: finding.says for finding in change.findings if finding.mark is Severity.CRITICAL}
-    assert "unreadable" in alarms
-    assert alarms["unreadable"].endswith("Reject it, and ask for a new archive made with a standard tool")
-    assert len(alarms["unreadable"]) <= MAX_FINDING_CHARS
+    critical = {
+        finding.code: finding.says for finding in change.findings if finding.mark is Severity.CRITICAL
+    }
+    assert "unreadable" in critical
+    assert critical["unreadable"].endswith(
+        "Reject the release, and ask for a new archive made with a standard tool"
+    )
+    assert len(critical["unreadable"]) <= MAX_FINDING_CHARS
 
 
 @pytest.mark.parametrize("name", ["install", "install-1.2", "install.run"])
 def test_an_archive_with_the_name_of_a_program_is_refused(name: str) -> None:
     """A shell would run a line in the archive's header, which no diff shows."""
-    assert "name of a program" in read(gzip.compress(b"echo hello\n"), name).incomplete
+    assert "named like a program" in read(gzip.compress(b"echo hello\n"), name).incomplete
 
 
 UNAMBIGUOUS = {
@@ -149,7 +153,7 @@ def test_only_the_version_of_the_top_directory_can_change_without_a_warning(
 
 def test_a_file_with_another_number_in_its_name_is_counted_as_moved(tmp_path: Path) -> None:
     change = change_of(tmp_path, tgz(entry("p/check1.js")), tgz(entry("p/check2.js")))
-    assert any("0 changed, 1 new, 1 gone" in finding.says for finding in change.findings)
+    assert any("0 changed, 1 added, 1 removed" in finding.says for finding in change.findings)
 
 
 MODE_CHANGES = {

@@ -22,8 +22,8 @@ Files = Mapping[str, str | ContainedFile]
 
 def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE, **settings: str) -> Inventory:
     """Return the inventory of an artifact with these texts and files."""
-    texts = {name: each for name, each in files.items() if isinstance(each, str)}
-    kept = {name: each for name, each in files.items() if isinstance(each, ContainedFile)}
+    texts = {name: file for name, file in files.items() if isinstance(file, str)}
+    kept = {name: file for name, file in files.items() if isinstance(file, ContainedFile)}
     return Inventory(
         format=format_,
         files={name: text_file(text) for name, text in texts.items()} | kept,
@@ -90,7 +90,7 @@ def locked(*addresses: str) -> Inventory:
 
 
 A, B, C = (f"npm.example/{name}/-/{name}-1.0" for name in ("a", "b", "c"))
-EVIL_A, EVIL_B = (each.replace("npm.example", "npm.example.evil.example") for each in (A, B))
+EVIL_A, EVIL_B = (url.replace("npm.example", "npm.example.evil.example") for url in (A, B))
 FIRST_FORM = '{"dependencies": {"a": {"dependencies": {"b": {"resolved": "git+ssh://x.example/b"}}}}}'
 DATA = ContainedFile(size=9, digest="aa")
 SET_UID = replace(DATA, is_set_uid=True)
@@ -283,7 +283,7 @@ def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> No
 @pytest.mark.parametrize(
     "hidden",
     [
-        replace(npm(), incomplete="it is damaged"),
+        replace(npm(), incomplete="the archive is corrupt"),
         replace(npm(), outside=("../x",)),
         replace(npm(), duplicates=("x",)),
         replace(npm(), unread=("package.json",)),
@@ -298,7 +298,7 @@ def test_what_could_not_be_seen_is_a_danger_even_in_a_first_release(hidden: Inve
 def test_without_a_release_before_everything_is_new() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
     assert (worst.mark, worst.quotes) == (Severity.CRITICAL, ("postinstall: node build.js",))
-    assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "It runs as root"
+    assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "The container runs as root"
 
 
 def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
@@ -317,7 +317,7 @@ def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Arch
         for digest in "ab"
     )
     found = {change.says: change.quotes for change in find_changes(old, new)}
-    assert found["New or changed, and not looked into"] == (name,)
+    assert found["New or changed files that were not inspected"] == (name,)
 
 
 def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:

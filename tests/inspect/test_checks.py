@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal_addons.inspect.evidence.checks import CheckOutcome, CheckResult, count_tests, judge_check
+from quorumseal_addons.inspect.evidence.checks import CheckOutcome, CheckResult, count_tests, evaluate_check
 from quorumseal_addons.inspect.evidence.report import (
     OTHER_DIGEST,
     EvidenceFile,
@@ -37,7 +37,7 @@ SEVERE = replace(SCAN, text="1 high", passed=False, severe=(HOLE,))
 EXCUSE = EvidenceReport(
     topic=EvidenceKind.EXCUSES,
     text="carol excuses 1 of 1",
-    excuses=(Vulnerability(names=frozenset({"CVE-1"}), text="carol excuses CVE-1"),),
+    vex_claims=(Vulnerability(names=frozenset({"CVE-1"}), text="carol excuses CVE-1"),),
 )
 FINDINGS = EvidenceReport(topic=EvidenceKind.FINDINGS, text="ruff: 3 findings", passed=False, count=3)
 
@@ -51,7 +51,7 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         for number, report in enumerate(reports)
     ]
     artifacts = {"widget.tgz": frozenset({OURS, NPM})} | {name: frozenset({name}) for name in others}
-    return judge_check(check, evidence, artifacts, requester="rita", at=NOW)
+    return evaluate_check(check, evidence, artifacts, requester="rita", at=NOW)
 
 
 @pytest.mark.parametrize(
@@ -63,25 +63,37 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
         ("a test failed", "tests", [FAILED], FAIL, "3 tests ran, 1 failed"),
         ("the worst counts", "tests", [TESTS, FAILED], FAIL, "3 tests ran, 1 failed"),
         ("the second in a file fails", "tests", [replace(TESTS, others=(FAILED,))], FAIL, "3 tests ran"),
-        ("no report", "tests", [SCAN], UNKNOWN, "missing: no test report"),
+        ("no report", "tests", [SCAN], UNKNOWN, "no test report is attached"),
         ("about these bytes", "tests", [replace(TESTS, about=frozenset({OURS}))], PASS, "40 tests"),
         ("npm's SHA-512", "tests", [replace(TESTS, about=frozenset({NPM}))], PASS, "40 tests"),
         ("many files, ours too", "tests", [replace(TESTS, about=frozenset({OURS, OTHER}))], PASS, "40 tests"),
-        ("another file", "tests", [replace(TESTS, about=frozenset({OTHER}))], FAIL, "about another file"),
-        ("SHA-1", "tests", [replace(TESTS, about=frozenset({OTHER_DIGEST}))], UNKNOWN, "by no SHA-256"),
+        ("another file", "tests", [replace(TESTS, about=frozenset({OTHER}))], FAIL, "not in this release"),
+        (
+            "SHA-1",
+            "tests",
+            [replace(TESTS, about=frozenset({OTHER_DIGEST}))],
+            UNKNOWN,
+            "does not identify its subject by SHA-256",
+        ),
         ("SHA-1, failed", "tests", [replace(FAILED, about=frozenset({OTHER_DIGEST}))], FAIL, "1 failed"),
         ("it decides nothing", "tests", [replace(TESTS, passed=None)], UNKNOWN, "40 tests"),
         ("one is withheld", "tests", [TESTS, "withheld"], UNKNOWN, "1.json: withheld"),
         ("one fails, one is withheld", "tests", [FAILED, "withheld"], FAIL, "3 tests ran, 1 failed"),
         ("fresh scan", HOLES, [SCAN], PASS, "1 medium"),
-        ("no scan", HOLES, [TESTS, PACKAGES], UNKNOWN, "missing: no scan"),
+        ("no scan", HOLES, [TESTS, PACKAGES], UNKNOWN, "no vulnerability scan is attached"),
         ("high", HOLES, [SCAN, SEVERE], FAIL, "1 high"),
         ("a week old", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=7))], PASS, "1 medium"),
         ("older", HOLES, [replace(SCAN, made_at=NOW - timedelta(days=8))], FAIL, "2026-12-16"),
         ("another clock", HOLES, [replace(SCAN, made_at=NOW + timedelta(hours=1))], PASS, "medium"),
-        ("undated", HOLES, [replace(SCAN, made_at=None)], UNKNOWN, "how old its data is"),
-        ("from the future", HOLES, [replace(SCAN, made_at=NOW + timedelta(days=9))], UNKNOWN, "how old"),
-        ("it looked at nothing", HOLES, [CLEAN], UNKNOWN, "nothing shows that it looked"),
+        ("undated", HOLES, [replace(SCAN, made_at=None)], UNKNOWN, "no valid database date"),
+        (
+            "from the future",
+            HOLES,
+            [replace(SCAN, made_at=NOW + timedelta(days=9))],
+            UNKNOWN,
+            "no valid database date",
+        ),
+        ("it looked at nothing", HOLES, [CLEAN], UNKNOWN, "nothing shows that any package"),
         ("at an empty list", HOLES, [CLEAN, replace(PACKAGES, count=0)], UNKNOWN, "nothing shows"),
         ("at packages", HOLES, [CLEAN, PACKAGES], PASS, "none known"),
         (
@@ -98,7 +110,7 @@ def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ..
             PASS,
             "none known",
         ),
-        ("static analysis alone", HOLES, [FINDINGS], UNKNOWN, "missing: no scan"),
+        ("static analysis alone", HOLES, [FINDINGS], UNKNOWN, "no vulnerability scan is attached"),
         ("it found a hole", HOLES, [SCAN, replace(FINDINGS, severe=(HOLE,))], FAIL, "ruff"),
     ],
 )
@@ -112,15 +124,17 @@ def test_a_check_passes_only_by_a_report(
 
 def test_an_artifact_without_a_report_is_named() -> None:
     about_ours = replace(TESTS, about=frozenset({OURS}))
-    assert outcome_of("tests", about_ours, others=("b.tgz",)).text == "missing: nothing about b.tgz"
+    assert outcome_of("tests", about_ours, others=("b.tgz",)).text == "no report covers b.tgz"
     assert outcome_of("tests", about_ours, TESTS, others=("b.tgz",)).outcome is PASS
 
 
 def test_an_excuse_by_the_requester_is_shown_and_changes_no_outcome() -> None:
     excused = outcome_of("vulnerabilities", SEVERE, EXCUSE)
     assert excused.outcome is FAIL
-    assert excused.details == ("CVE-1 in qs, high", "rita's file says: carol excuses CVE-1")
-    other = replace(EXCUSE, excuses=(Vulnerability(names=frozenset({"CVE-2"}), text="carol excuses CVE-2"),))
+    assert excused.details == ("CVE-1 in qs, high", "according to rita's evidence, carol excuses CVE-1")
+    other = replace(
+        EXCUSE, vex_claims=(Vulnerability(names=frozenset({"CVE-2"}), text="carol excuses CVE-2"),)
+    )
     assert outcome_of("vulnerabilities", SEVERE, other).details == ("CVE-1 in qs, high",)
 
 

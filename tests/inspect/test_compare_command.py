@@ -30,8 +30,8 @@ def test_the_screen_begins_with_the_answer_and_names_what_runs_next(
     new = pack(tmp_path / "new.tgz", {"package.json": WORM})
     assert main(["compare", old, new]) == 3
     answer, change, name, *_ = capsys.readouterr().out.splitlines()
-    assert answer == "✗ 1 warning about new.tgz"
-    assert change == "  ✗ It now runs something by itself on every computer that installs it"
+    assert answer == "✗ Found 1 warning for new.tgz."
+    assert change == "  ✗ New code that runs automatically whenever the package is installed"
     assert name == "    │ postinstall: node bundle.js"
 
 
@@ -43,10 +43,10 @@ def test_a_calm_release_is_not_cleared_and_a_first_one_is_all_new(
     assert main(["compare", old, new, "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["needs_explanation"] is False
     assert main(["compare", old, new]) == 0
-    assert capsys.readouterr().out.startswith("? No known sign of attack. No program judged")
+    assert capsys.readouterr().out.startswith("? Found no known signs of an attack. Quorumseal does not")
     first = pack(tmp_path / "first.tgz", {"package.json": WORM})
     assert main(["compare", first]) == 3
-    assert "✗ It now runs something by itself" in capsys.readouterr().out
+    assert "✗ New code that runs automatically" in capsys.readouterr().out
 
 
 def test_no_command_is_pushed_out_of_sight_or_moves_the_answer_off_the_screen(
@@ -108,7 +108,7 @@ def test_a_source_that_is_no_commit_is_refused(tmp_path: Path, capsys: pytest.Ca
     new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST})
     assert main(["compare", new, "--source", "--upload-pack=x"]) == 2
     assert main(["compare", new, "--source=--upload-pack=x"]) != 0
-    assert "names no commit" in capsys.readouterr().err
+    assert "Git cannot read the commit" in capsys.readouterr().err
 
 
 def test_images_in_a_registry_are_compared_by_their_names(
@@ -121,6 +121,6 @@ def test_images_in_a_registry_are_compared_by_their_names(
             image.place(registry, tag)
         old, new = (f"{registry.host}/widget:{tag}" for tag in ("1.0", "1.1"))
         assert main(["compare", old, new]) == 3
-        assert capsys.readouterr().out.startswith("✗ 1 warning about widget:1.1")
+        assert capsys.readouterr().out.startswith("✗ Found 1 warning for widget:1.1.")
         file = pack(tmp_path / "old.tgz", {"package.json": MANIFEST})
         assert main(["compare", file, new]) == 2  # it could only say that all is new

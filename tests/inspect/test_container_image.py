@@ -241,7 +241,7 @@ def test_a_copy_by_skopeo_has_the_same_files(compare: Compare, tmp_path: Path, d
     subprocess.run(command, cwd=tmp_path, check=True)
     findings = compare(saved, (tmp_path / "copy.tar").read_bytes())
     assert _critical(findings) == ""
-    assert any("0 changed, 0 new, 0 gone" in finding["says"] for finding in findings)
+    assert any("0 changed, 0 added, 0 removed" in finding["says"] for finding in findings)
 
 
 def _with_settings(**settings: Any) -> ImageDraft:
@@ -299,7 +299,7 @@ def test_an_image_in_a_tar_that_only_go_reads_is_not_taken_for_a_plain_file(
 ) -> None:
     (tmp_path / "widget.oci").write_bytes(with_unterminated_checksum(HONEST))
     main(["compare", "--json", str(tmp_path / "widget.oci")])
-    assert "could not be read" in _critical(json.loads(capsys.readouterr().out)["findings"])
+    assert "Cannot fully inspect the artifact" in _critical(json.loads(capsys.readouterr().out)["findings"])
 
 
 @pytest.mark.parametrize(
@@ -329,7 +329,7 @@ def test_settings_that_padding_pushes_out_of_the_diff_are_named_in_a_warning(
     old.write_bytes(_with_settings(Env=[f"AUTH={'x' * value_size}1"]).save())
     new.write_bytes(_with_settings(Env=[f"AUTH={'x' * value_size}0"], Labels=padding).save())
     main(["compare", "--diff", str(old), str(new)])
-    assert "The diff has no room for these files" in capsys.readouterr().out
+    assert "These files do not fit in the diff" in capsys.readouterr().out
 
 
 def test_the_diff_shows_the_settings_that_have_changed(

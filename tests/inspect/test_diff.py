@@ -63,7 +63,7 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
     write(tmp_path, npm(OLD), npm(NEW))
     assert main(["compare", "old.tgz", "new.tgz", "--diff"]) == 3
     first, _, *rest = re.sub(r"(?<=\S)   +", "  ", capsys.readouterr().out).splitlines()
-    assert first == "✗ old.tgz to new.tgz: 5 files, +4 -1 lines; 1 not looked into"
+    assert first == "✗ old.tgz to new.tgz: 5 files, +4 -1 lines; 1 not inspected"
     assert rest[rest.index("") :] == [
         "",
         "✗ package.json  +1",
@@ -71,19 +71,19 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
         '  │  "name": "widget",',
         '  │  "scripts": {',
         '+ │  "postinstall": "node setup.js",',
-        "  ✗ It now runs something by itself on every computer that installs it",
+        "  ✗ New code that runs automatically whenever the package is installed",
         '  │  "test": "node --test"',
         "  │  }",
         "  │ }",
         "",
         "✗ setup.js  new, +2",
-        "  ✗ It now runs something by itself on every computer that installs it",
+        "  ✗ New code that runs automatically whenever the package is installed",
         "+ │ // helper",
         "+ │ fetch('https://cdn.widget.example/bin')",
-        "  ! Its code names an address that it did not name before",
+        "  ! New network addresses in the code",
         "",
         "? vendor/logo.png  new",
-        "  ? Not looked into: binary, 4 bytes",
+        "  ? Not inspected: binary, 4 bytes",
         "",
         "· lib/tls.js  +1 -1",
         "  │ connect({",
@@ -93,7 +93,7 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
         "",
         "· gone.js  removed",
         "",
-        "In a browser:  quorumseal compare --html old.tgz new.tgz --diff",
+        "To view the diff in a browser:  quorumseal compare --html old.tgz new.tgz --diff",
     ]
 
 
@@ -195,7 +195,7 @@ def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str
         ("x" * 10_000_000, "too large, 10.0 MB"),
         ("\n" * 40_000, "too large, 40 kB"),
         (b"\x7fELF", "binary, 4 bytes"),
-        ("x" * 50_000 + "\n", "lines that are minified, or too long to read"),
+        ("x" * 50_000 + "\n", "some lines are minified or too long to read"),
     ],
     ids=["a line of 10 MB", "many lines", "program", "minified"],
 )
@@ -204,8 +204,8 @@ def test_what_nobody_can_read_is_listed_as_not_looked_into(
 ) -> None:
     file, screen = with_file(tmp_path, "data", content)
     assert file.unread == why
-    assert f"? Not looked into: {why}" in screen
-    assert "1 not looked into" in screen.splitlines()[0]
+    assert f"? Not inspected: {why}" in screen
+    assert "1 not inspected" in screen.splitlines()[0]
     assert len(screen) < 1_000
 
 
@@ -230,7 +230,7 @@ def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
     flood = {f"a{number}.js": f"{number}\n" * 30 for number in range(20)}
     change = change_of(tmp_path, npm(OLD), npm({**flood, **NEW}))
     assert [file.name for file in change.files if file.hunks][:2] == ["package.json", "setup.js"]
-    assert "15 more files differ, and are not shown" in [finding.says for finding in change.warnings]
+    assert "15 more changed files are not shown" in [finding.says for finding in change.warnings]
     assert all(file.hunks or file.unread for file in change.files)
     assert any(file.unread for file in change.files)
 
@@ -240,7 +240,7 @@ def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
     assert change.mark is Severity.CRITICAL
-    assert "It could not be read to its end" in draw_change(change, OutputStyle())
+    assert "Cannot fully inspect the artifact" in draw_change(change, OutputStyle())
 
 
 def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Basel
 
 
 def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_path: Path) -> None:
-    old, new = (local(tmp_path, f"w-{each}.tgz", package(each)) for each in ("1.0", "1.1"))
+    old, new = (local(tmp_path, f"w-{version}.tgz", package(version)) for version in ("1.0", "1.1"))
     found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
     marks = {finding.code: finding.mark for finding in found.findings}
     assert marks == {
@@ -89,8 +89,8 @@ def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
 ) -> None:
     attached, last = (
         tuple(
-            local(tmp_path, str(n), each) if each else LocalFile(name=str(n), sha256="")
-            for n, each in enumerate(some)
+            local(tmp_path, str(n), data) if data else LocalFile(name=str(n), sha256="")
+            for n, data in enumerate(some)
         )
         for some in (now, earlier)
     )
@@ -158,7 +158,7 @@ def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp
     report = local(
         tmp_path, "t.xml", b'<testsuite timestamp="2020-01-01T00:00:00"><testcase name="a"/></testsuite>'
     )
-    found = inspect(sample(*(local(tmp_path, *each) for each in files.items()), evidence=(report,)))
+    found = inspect(sample(*(local(tmp_path, *item) for item in files.items()), evidence=(report,)))
     warnings = [finding for finding in found.findings if finding.is_warning]
     assert [finding.code for finding in warnings] == ["install-script", "new-package"]
     assert warnings[0].says.endswith("(3 of 5 shown)")

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.record.severity import Severity
-from quorumseal_addons.inspect.contents.changes import find_autostarts, find_changes, find_needed_packages
+from quorumseal_addons.inspect.contents.changes import find_changes, find_dependencies, find_execution_hooks
 from tests.inspect.archives import deb, entry, record, tar, tgz, with_field, zipped
 from tests.inspect.test_sandboxed_reader import read
 
@@ -39,7 +39,7 @@ def run(*command: str | Path, directory: Path) -> None:
 def is_shown_or_refused(package: Path) -> bool:
     inventory = read(package.read_bytes(), package.name)
     refused = inventory.incomplete or inventory.duplicates or inventory.unread or inventory.outside
-    shown = find_autostarts(inventory).values()
+    shown = find_execution_hooks(inventory).values()
     return bool(refused) or any("MARKS" in hook.command + hook.script for hook in shown)
 
 
@@ -138,7 +138,7 @@ def _write_wheel(directory: Path, name: str, requires: str = "") -> Path:
         "RECORD": "",
     }
     path = directory / f"{name}-1-py3-none-any.whl"
-    path.write_bytes(zipped({f"{name}-1.dist-info/{each}": text for each, text in files.items()}))
+    path.write_bytes(zipped({f"{name}-1.dist-info/{file}": text for file, text in files.items()}))
     return path
 
 
@@ -153,13 +153,13 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
     wheel = _write_wheel(tmp_path, "w", "".join(f"Requires-Dist: {n}; {c}\n" for n, c in conditions.items()))
     run(*PIP, "--find-links", ".", "--target", "target", wheel, directory=tmp_path)
     fetched = {path.name.partition("-")[0] for path in (tmp_path / "target").iterdir()} - {"w"}
-    assert fetched == set(conditions) == set(find_needed_packages(read(wheel.read_bytes(), wheel.name)))
+    assert fetched == set(conditions) == set(find_dependencies(read(wheel.read_bytes(), wheel.name)))
 
 
 def test_a_condition_that_only_quotes_an_extra_is_needed(tmp_path: Path) -> None:
     """pip 26 fetches it; pip 23, which comes with Python 3.11, stops at it."""
     wheel = _write_wheel(tmp_path, "w", "Requires-Dist: quoted; os_name != ' and extra == \"a'\n")
-    assert set(find_needed_packages(read(wheel.read_bytes(), wheel.name))) == {"quoted"}
+    assert set(find_dependencies(read(wheel.read_bytes(), wheel.name))) == {"quoted"}
 
 
 CONTROL = entry("./control", "Package: w\nVersion: 1\nArchitecture: all\nMaintainer: w\nDescription: w\n")

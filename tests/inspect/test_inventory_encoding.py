@@ -8,7 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.inventory_encoding import (
-    MAX_WRITTEN_BYTES,
+    MAX_ENCODED_BYTES,
     read_inventory_bytes,
     write_inventory,
 )
@@ -64,7 +64,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
         ("cut off", write_inventory(FULL)[:-9]),
         ("something follows the packed bytes", write_inventory(FULL) + b"x"),
         ("something follows the last file", zlib.compress(zlib.decompress(write_inventory(FULL)) + b"x")),
-        ("a bomb", write_inventory(replace(FULL, texts={"a": "x" * MAX_WRITTEN_BYTES}))),
+        ("a bomb", write_inventory(replace(FULL, texts={"a": "x" * MAX_ENCODED_BYTES}))),
         ("an unknown format", _changed(b"image", b"imago")),
         ("more names than there are", _changed(b"\0\0\0\2\0\0\0\1a", b"\xff\0\0\2\0\0\0\1a")),
         ("a longer text than there is", _changed(b"\0\0\0\5image", b"\xff\0\0\5image")),

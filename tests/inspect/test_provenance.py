@@ -69,7 +69,7 @@ def test_a_tag_and_a_branch_of_one_name_read_differently() -> None:
 def test_a_file_that_a_workflow_signed_has_no_provenance() -> None:
     digest = "sha256:c4e92e9ecc828bef2aa7dba1de8ac983511f7532a0df11c770d39099a25cf201"
     signed = (ATTESTATIONS / "signed-file.json").read_bytes()
-    assert "cannot be verified here" in refused(signed, digest, "github.com/trailofbits/rfc8785.py")
+    assert "cannot verify the provenance" in refused(signed, digest, "github.com/trailofbits/rfc8785.py")
 
 
 def test_a_package_that_npm_names_by_sha_512_has_provenance() -> None:
@@ -94,7 +94,7 @@ def test_a_package_that_npm_names_by_sha_512_has_provenance() -> None:
     ],
 )
 def test_provenance_of_another_repository_is_refused(source: str) -> None:
-    assert "and the policy names" in refused(GITHUB, source=source)
+    assert "but the policy requires" in refused(GITHUB, source=source)
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_provenance_of_another_repository_is_refused(source: str) -> None:
     ],
 )
 def test_provenance_of_a_branch_that_the_policy_does_not_name_is_refused(ref: str) -> None:
-    assert "the policy takes releases from" in refused(GITHUB, source=REPOSITORY + ref)
+    assert "the policy only allows releases from" in refused(GITHUB, source=REPOSITORY + ref)
 
 
 def test_a_build_of_a_tag_passes_unless_the_policy_names_others(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -121,17 +121,17 @@ def test_a_build_of_a_tag_passes_unless_the_policy_names_others(monkeypatch: pyt
     for named in ("", "@refs/tags/v*", "@refs/tags/v1.1"):
         assert verify_provenance(GITHUB, [DIGEST], REPOSITORY + named)[0].ref == "refs/tags/v1.1"
     for named in ("@refs/tags/v1", "@refs/tags/v2*", "@refs/heads/*"):
-        assert "the policy takes releases from" in refused(GITHUB, source=REPOSITORY + named)
+        assert "the policy only allows releases from" in refused(GITHUB, source=REPOSITORY + named)
 
 
 def test_provenance_of_other_bytes_is_refused() -> None:
-    assert "about other bytes" in refused(GITHUB, digest=OTHER_DIGEST)
+    assert "files that are not in this release" in refused(GITHUB, digest=OTHER_DIGEST)
 
 
 def test_an_issuer_whose_name_begins_like_the_forges_is_refused() -> None:
     digest = "sha256:afa27b44d43b02a9fea41d13cedc2e4016cfcf87c5dbf990e593669aa8ce286d"
     data = (ATTESTATIONS / "other-issuer.json").read_bytes()
-    assert "signed this provenance as it is" in refused(data, digest, "github.com/too-legit/attest")
+    assert "has no valid signature" in refused(data, digest, "github.com/too-legit/attest")
 
 
 def with_payload(old: str, new: str) -> bytes:
@@ -173,7 +173,7 @@ def with_own_certificate() -> bytes:
     ],
 )
 def test_a_forged_attestation_is_refused(forge: Callable[[], bytes], digest: str) -> None:
-    assert "signed this provenance as it is" in refused(forge(), digest)
+    assert "has no valid signature" in refused(forge(), digest)
 
 
 @pytest.mark.parametrize(
@@ -194,7 +194,7 @@ def test_a_forged_attestation_is_refused(forge: Callable[[], bytes], digest: str
 def test_what_cannot_be_verified_is_no_provenance_and_no_forgery(data: bytes) -> None:
     with pytest.raises(UnverifiableError) as error:
         verify_provenance(data, [DIGEST], SOURCE)
-    assert "cannot be verified here" in str(error.value)
+    assert "cannot verify the provenance" in str(error.value)
 
 
 def test_a_list_has_its_provenance_found_among_other_attestations() -> None:

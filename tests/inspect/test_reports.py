@@ -87,11 +87,11 @@ OLD_PROVENANCE = {
         ),
         (b"<testsuite/>", TESTS, False, "0 tests ran, 0 failed, 0 skipped"),
         (b"<testsuite><error/></testsuite>", TESTS, False, "0 tests ran, 1 failed, 0 skipped"),
-        (b"<html/>", EvidenceKind.OTHER, None, "XML, but no test report"),
-        (b"<!DOCTYPE html><html><br></html>", EvidenceKind.OTHER, None, "XML, but no test report"),
-        (b"%PDF-1.7", EvidenceKind.OTHER, None, "in no form that this program reads"),
-        ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, "in no form"),
-        (GRYPE, SCAN, True, "none known"),
+        (b"<html/>", EvidenceKind.OTHER, None, "XML that is not a test report"),
+        (b"<!DOCTYPE html><html><br></html>", EvidenceKind.OTHER, None, "XML that is not a test report"),
+        (b"%PDF-1.7", EvidenceKind.OTHER, None, "unsupported format"),
+        ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, "unsupported format"),
+        (GRYPE, SCAN, True, "no known vulnerabilities"),
         (GRYPE | {"matches": [match("CVE-1", "Medium")] * 2}, SCAN, True, "2 medium"),
         (
             GRYPE | {"matches": [match("CVE-1", "Low"), match("CVE-2", "Critical")]},
@@ -101,14 +101,14 @@ OLD_PROVENANCE = {
         ),
         (GRYPE | {"matches": [match("CVE-1", "Unknown")]}, SCAN, True, "1 unknown"),
         (GRYPE | {"matches": [match("CVE-1", None)]}, SCAN, None, "1 without a severity"),
-        (GRYPE | {"source": {"type": "file"}}, SCAN, None, "none known in a packed file"),
+        (GRYPE | {"source": {"type": "file"}}, SCAN, None, "Grype may not have unpacked the file"),
         (
             {"bomFormat": "CycloneDX", "components": [{"type": "library"}, {"type": "file"}]},
             PACKAGES,
             None,
-            "1 package inside",
+            "1 package listed",
         ),
-        ({"bomFormat": "CycloneDX"}, PACKAGES, False, "it lists no package"),
+        ({"bomFormat": "CycloneDX"}, PACKAGES, False, "no packages listed; the tool"),
         (
             {
                 "bomFormat": "CycloneDX",
@@ -124,10 +124,10 @@ OLD_PROVENANCE = {
             None,
             "1 without a severity",
         ),
-        ({"spdxVersion": "SPDX-2.3", "packages": [{}, {}]}, PACKAGES, None, "2 packages inside"),
-        (TRIVY, SCAN, True, "none known"),
+        ({"spdxVersion": "SPDX-2.3", "packages": [{}, {}]}, PACKAGES, None, "2 packages listed"),
+        (TRIVY, SCAN, True, "no known vulnerabilities"),
         (TRIVY | {"Results": [{"Vulnerabilities": [trivy_finding("CVE-1", "HIGH")]}]}, SCAN, False, "1 high"),
-        ({"lockfileVersion": 1, "dependencies": {}}, PACKAGES, False, "it names no package"),
+        ({"lockfileVersion": 1, "dependencies": {}}, PACKAGES, False, "no packages listed; the lock file"),
         (signed(statement("https://slsa.dev/provenance/v1", PROVENANCE)), BUILD, None, "a/b at tag v1 (08"),
         (
             statement("https://slsa.dev/provenance/v0.2", OLD_PROVENANCE),
@@ -136,7 +136,7 @@ OLD_PROVENANCE = {
             "a/b at branch main (08",
         ),
         (statement("https://slsa.dev/provenance/v1", None), BUILD, None, "an unnamed repository"),
-        ({"messageSignature": {}}, BUILD, None, "a signature of one file"),
+        ({"messageSignature": {}}, BUILD, None, "an unverified signature of a file"),
         (
             statement(TEST_RESULT, {"result": "PASSED", "passedTests": ["a"]}),
             TESTS,
@@ -149,7 +149,7 @@ OLD_PROVENANCE = {
             False,
             "2 tests ran, 1 failed",
         ),
-        (statement(TEST_RESULT, {"passedTests": ["a"]}), TESTS, False, "its result is missing"),
+        (statement(TEST_RESULT, {"passedTests": ["a"]}), TESTS, False, "the overall result is missing"),
         (
             statement(
                 "https://slsa.dev/verification_summary/v1",
@@ -157,14 +157,14 @@ OLD_PROVENANCE = {
             ),
             EvidenceKind.SUMMARY,
             True,
-            "'https://conforma.dev' says 'PASSED'",
+            "'https://conforma.dev' reports 'PASSED'",
         ),
         (statement("https://cyclonedx.org/bom", {"bomFormat": "CycloneDX"}), PACKAGES, False, "no package"),
         (
             statement("https://cosign.sigstore.dev/attestation/vuln/v1", {"scanner": {"result": GRYPE}}),
             SCAN,
             True,
-            "none known",
+            "no known vulnerabilities",
         ),
     ],
 )
@@ -179,29 +179,29 @@ def test_a_file_is_known_by_its_content(
 @pytest.mark.parametrize(
     ("why", "document", "problem"),
     [
-        ("readers differ in which counts", b'{"matches":[],"matches":[1],"source":{}}', "a name twice"),
-        ("the same, deep inside", b'{"a":[{"b":1,"b":2}]}', "a name twice"),
-        ("no number", b'{"a":NaN}', "the number NaN"),
-        ("two forms at once", GRYPE | {"bomFormat": "CycloneDX"}, "two different reports"),
-        ("another type", GRYPE | {"matches": {}}, "its matches is no list"),
-        ("another type in a list", GRYPE | {"matches": [1]}, "where an object belongs"),
+        ("readers differ in which counts", b'{"matches":[],"matches":[1],"source":{}}', "a duplicate key"),
+        ("the same, deep inside", b'{"a":[{"b":1,"b":2}]}', "a duplicate key"),
+        ("no number", b'{"a":NaN}', "contains NaN"),
+        ("two forms at once", GRYPE | {"bomFormat": "CycloneDX"}, "more than one report format"),
+        ("another type", GRYPE | {"matches": {}}, "the field matches is not a list"),
+        ("another type in a list", GRYPE | {"matches": [1]}, "must be a JSON object"),
         (
             "another type of text",
             GRYPE | {"matches": [match("CVE-1", "Low") | {"artifact": {"name": {}}}]},
-            "no text",
+            "is not a string",
         ),
-        ("cut", b'{"matches":[', "damaged"),
-        ("other bytes", b'{"\xff":1}', "damaged"),
+        ("cut", b'{"matches":[', "malformed"),
+        ("other bytes", b'{"\xff":1}', "malformed"),
         ("deep", b'{"a":' * 100_000, "too deeply"),
         ("deep XML", b"<testsuite>" * 51, "too deeply"),
-        ("XML of an odd encoding", b'<?xml version="1.0" encoding="utf-7"?><testsuite/>', "damaged"),
-        ("XML of no encoding", b'<?xml version="1.0" encoding="none"?><testsuite/>', "damaged"),
-        ("cut XML", b"<testsuite><testcase/>", "damaged"),
-        ("entities", b'<!DOCTYPE testsuite [<!ENTITY a "a">]><testsuite/>', "a document type"),
+        ("XML of an odd encoding", b'<?xml version="1.0" encoding="utf-7"?><testsuite/>', "malformed"),
+        ("XML of no encoding", b'<?xml version="1.0" encoding="none"?><testsuite/>', "malformed"),
+        ("cut XML", b"<testsuite><testcase/>", "malformed"),
+        ("entities", b'<!DOCTYPE testsuite [<!ENTITY a "a">]><testsuite/>', "a DOCTYPE"),
         (
             "no base64",
             {"payloadType": "application/vnd.in-toto+json", "payload": "?"},
-            "one statement in base64",
+            "one base64-encoded statement",
         ),
         ("too many attestations", b"{}\n" * 65, "more than 64 reports"),
         (
@@ -228,7 +228,7 @@ def test_what_has_no_single_meaning_is_refused(why: str, document: object, probl
         (
             b'<testsuite failures="1"><testcase name="a"/></testsuite>',
             False,
-            "1 test ran, 0 failed, 0 skipped; but its summary counts failures",
+            "1 test ran, 0 failed, 0 skipped, but the report's summary lists failures",
         ),
         (b"<testsuite><testcase/></testsuite>", False, "0 tests ran, 0 failed, 1 skipped"),
         (
@@ -280,7 +280,7 @@ def test_what_a_scan_was_told_to_ignore_counts() -> None:
     report = read(GRYPE | {"ignoredMatches": ignored})
     assert (report.passed, [vulnerability.text for vulnerability in report.severe]) == (
         False,
-        [f"{name} in qs, high, which the scan was told to ignore" for name in ("CVE-1", "CVE-3")],
+        [f"{name} in qs, high, which the scanner was configured to ignore" for name in ("CVE-1", "CVE-3")],
     )
 
 
@@ -300,9 +300,9 @@ def test_all_that_trivy_found_counts_and_its_packages_show_that_it_looked() -> N
     report = read(TRIVY | {"Results": [result, {"Target": "empty"}]})
     assert (report.text, report.passed, report.count) == ("2 critical, 1 high, 1 low, 1 none", False, 7)
     assert [vulnerability.text for vulnerability in report.severe] == [
-        "CVE-1 in qs, critical, mended in a newer version",
+        "CVE-1 in qs, critical, fixed in a newer version",
         "aws-access-key-id in deploy.sh, critical",
-        "CVE-3 in qs, high, which the scan was told to ignore",
+        "CVE-3 in qs, high, which the scanner was configured to ignore",
     ]
     assert report.severe[0].names == {"CVE-1", "GHSA-1"}
 
@@ -322,7 +322,10 @@ def test_trivys_scan_of_an_image_names_it_and_the_platform() -> None:
         "ImageConfig": {"os": "linux", "architecture": "arm64"},
     }
     report = read(TRIVY | {"ArtifactType": "container_image", "Metadata": image})
-    assert (report.about, report.text) == (frozenset({f"sha256:{OURS}"}), "none known for linux/arm64")
+    assert (report.about, report.text) == (
+        frozenset({f"sha256:{OURS}"}),
+        "no known vulnerabilities for linux/arm64",
+    )
 
 
 def test_a_scan_of_an_image_names_it_and_the_platform_that_was_scanned() -> None:
@@ -336,13 +339,13 @@ def test_a_scan_of_an_image_names_it_and_the_platform_that_was_scanned() -> None
         scan(architecture="arm64"),
         scan(architecture="arm64", repoDigests=[f"a/b@{index}", "a"]),
     )
-    assert (alone.about, alone.text) == (frozenset({manifest}), "none known")
+    assert (alone.about, alone.text) == (frozenset({manifest}), "no known vulnerabilities")
     assert (one_of_several.about, one_of_several.text) == (
         frozenset({index, manifest}),
-        "none known for linux/arm64",
+        "no known vulnerabilities for linux/arm64",
     )
     deceiving = scan(architecture="all, verified by alice", repoDigests=[f"a/b@{index}"])
-    assert deceiving.text == "none known"
+    assert deceiving.text == "no known vulnerabilities"
     assert alone.made_at == datetime(2026, 12, 22, 6, 20, 58, tzinfo=UTC)
 
 
@@ -368,7 +371,7 @@ def test_a_list_that_names_its_file_by_sha_1_alone_says_that_this_shows_nothing(
     ):
         report = read(document)
         assert report.about == {OTHER_DIGEST}
-        assert report.text.startswith("1 package inside, of a file that it names only by SHA-1")
+        assert report.text.startswith("1 package listed, but for a file with only a SHA-1")
 
 
 def test_the_signed_subjects_go_before_what_a_report_names() -> None:
@@ -427,11 +430,11 @@ def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
         {"vulnerability": "CVE-3", "status": "affected"},
     ]
     report = read({"@context": "https://openvex.dev/ns/v0.2.0", "author": "carol", "statements": statements})
-    assert tuple(vulnerability.text for vulnerability in report.excuses) == (
-        "carol excuses CVE-1 in pkg:npm/other@1: component not present",
-        "carol excuses CVE-2 in pkg:npm/a: no reason, only fixed",
+    assert tuple(vulnerability.text for vulnerability in report.vex_claims) == (
+        "carol declares CVE-1 harmless in pkg:npm/other@1: component not present",
+        "carol declares CVE-2 harmless in pkg:npm/a: status fixed, no reason given",
     )
-    assert report.excuses[0].names == {"CVE-1", "GHSA-1"}
+    assert report.vex_claims[0].names == {"CVE-1", "GHSA-1"}
 
 
 def test_a_lock_file_names_what_runs_a_command() -> None:
@@ -443,7 +446,7 @@ def test_a_lock_file_names_what_runs_a_command() -> None:
     }
     report = read({"lockfileVersion": 3, "packages": packages})
     assert report.packages_with_scripts == {"@b/c", "harmful"}
-    assert report.text == "3 packages, 2 with a command that runs at installation"
+    assert report.text == "3 packages, 2 with an install script"
 
 
 def test_a_file_of_several_attestations_says_all() -> None:

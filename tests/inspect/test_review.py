@@ -29,12 +29,12 @@ def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: 
     assert "tls: rejects an expired certificate" in shown
 
 
-OLD, NEW = (package(each, postinstall="node setup.js") for each in ("1.0", "1.1"))
+OLD, NEW = (package(version, postinstall="node setup.js") for version in ("1.0", "1.1"))
 
 
 def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
     found = people.run(who, "review widget@1.1 --json").json["findings"]
-    return {each["code"] for each in found if each["mark"] in ("alarm", "warning")}
+    return {finding["code"] for finding in found if finding["mark"] in ("alarm", "warning")}
 
 
 def ask_for_next(people: CliOrg) -> None:
@@ -121,7 +121,7 @@ def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_agai
     ask_for_next(people)
     people.build(NEW, "widget-1.0.tgz")
     assert changed_lines(people) == ["+"]
-    assert "The release before is not on this machine" in people.run("bob", "review widget@1.1 --diff").text
+    assert "Previous release not found" in people.run("bob", "review widget@1.1 --diff").text
     people.build(OLD, "widget-1.0.tgz")
     assert changed_lines(people) == ["-", "+"]
     (people.directory / "widget-1.0.tgz").unlink()
@@ -136,7 +136,7 @@ def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> 
     people.build(OLD, "widget-1.1.tgz")
     shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --diff").text
     assert shown.startswith("! widget 1.1: 0 files")
-    assert "not on this machine with the requested bytes" in shown
+    assert "no local file matches the request" in shown
 
 
 def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: CliOrg) -> None:

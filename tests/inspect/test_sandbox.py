@@ -13,11 +13,11 @@ import pytest
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.findings import read_answer, write_answer
-from quorumseal_addons.inspect.sandbox import MAX_ANSWER_BYTES, run_confined
+from quorumseal_addons.inspect.sandbox import MAX_ANSWER_BYTES, run_sandboxed
 
 
 def confined(work: Callable[[], bytes], seconds: float = 60) -> bytes:
-    return run_confined(work, memory_bytes=128 << 20, cpu_seconds=5, until=time.monotonic() + seconds)
+    return run_sandboxed(work, memory_bytes=128 << 20, cpu_seconds=5, until=time.monotonic() + seconds)
 
 
 @pytest.mark.parametrize(
@@ -62,5 +62,5 @@ def test_one_that_crashes_hangs_or_floods_gives_no_answer() -> None:
     ],
 )
 def test_an_answer_that_is_damaged_or_claims_a_proof_is_none(answer: bytes) -> None:
-    with pytest.raises(ValueError, match="the answer"):
+    with pytest.raises(ValueError, match="the output of the sandboxed process"):
         read_answer(answer)

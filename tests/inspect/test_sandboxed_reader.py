@@ -223,32 +223,40 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
 @pytest.mark.parametrize(
     ("trick", "data", "says"),
     [
-        ("a cut archive", CUT[:4000], "cut off"),
-        ("a cut tar", tar(entry("d/a", b"x" * 900))[:1100], "cut off"),
-        ("a size below zero", tar(entry("a"), _negative_size()), "read differently"),
-        ("a header without its checksum", tar(entry("d/a"), entry("d/b").replace(b"d/b", b"d/c")), "damaged"),
-        ("a huge header", tar(entry("x", bytes(2 << 20), kind=b"x"), entry("d/a")), "larger than any honest"),
-        ("a damaged header", tar(entry("x", b"99 path=a\n", kind=b"x"), entry("d/a")), "damaged"),
-        ("two sizes", tar(entry("x", b"10 size=9\n", kind=b"x"), entry("d/a", b"a")), "two sizes"),
-        ("one name for all", tar(entry("x", b"10 path=a\n", kind=b"g"), entry("d/a")), "read differently"),
-        ("a sparse file", tar(entry("d/a", kind=tarfile.GNUTYPE_SPARSE)), "installers read differently"),
-        ("files after the end", tar(entry("d/a")) + tar(entry("d/b")), "follows its end"),
+        ("a cut archive", CUT[:4000], "truncated"),
+        ("a cut tar", tar(entry("d/a", b"x" * 900))[:1100], "truncated"),
+        ("a size below zero", tar(entry("a"), _negative_size()), "interpret differently"),
+        ("a header without its checksum", tar(entry("d/a"), entry("d/b").replace(b"d/b", b"d/c")), "corrupt"),
+        (
+            "a huge header",
+            tar(entry("x", bytes(2 << 20), kind=b"x"), entry("d/a")),
+            "header that is too large",
+        ),
+        ("a damaged header", tar(entry("x", b"99 path=a\n", kind=b"x"), entry("d/a")), "corrupt"),
+        ("two sizes", tar(entry("x", b"10 size=9\n", kind=b"x"), entry("d/a", b"a")), "two different sizes"),
+        (
+            "one name for all",
+            tar(entry("x", b"10 path=a\n", kind=b"g"), entry("d/a")),
+            "interpret differently",
+        ),
+        ("a sparse file", tar(entry("d/a", kind=tarfile.GNUTYPE_SPARSE)), "installers interpret differently"),
+        ("files after the end", tar(entry("d/a")) + tar(entry("d/b")), "extra data after the end"),
         (
             "a zip inside, as pip finds it",
             gzip.compress(tar(entry("d/a"), entry("d/b", WHEEL)), 0),
-            "a zip, too",
+            "also a valid zip",
         ),
-        ("a zip after the end", tgz(entry("d/a")) + WHEEL, "follows its end"),
+        ("a zip after the end", tgz(entry("d/a")) + WHEEL, "extra data after the end"),
         (
             "two names in a tar",
             tar(entry("L", b"d/a\0", kind=b"L"), entry("x", b"12 path=d/b\n", kind=b"x"), entry("d/c")),
-            "two things about one file",
+            "several extended headers for one file",
         ),
         ("a zip with two names, one in Unicode", _with_unicode_name(b"w.pth"), "two names for one file"),
         ("a zip with a file that only its front lists", FIRST_FILE + WHEEL, "disagree"),
-        ("long names", tgz(entry("x" * 5000)), "names are longer"),
-        ("zstd that asks for 128 MiB", b"\x28\xb5\x2f\xfd\0\x88\1\0\0", "damaged"),
-        ("two kinds of packing", tgz(entry("d/a")) + bz2.compress(bytes(512)), "follows its end"),
+        ("long names", tgz(entry("x" * 5000)), "names in the archive are too long"),
+        ("zstd that asks for 128 MiB", b"\x28\xb5\x2f\xfd\0\x88\1\0\0", "corrupt"),
+        ("two kinds of packing", tgz(entry("d/a")) + bz2.compress(bytes(512)), "extra data after the end"),
         (
             "a first directory that only npm drops",
             tgz(entry("p/a"), entry("./node_modules/a")),
@@ -257,7 +265,7 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         (
             "a .deb that is packed otherwise than it says",
             deb(("control.tar", DATA[1]), DATA),
-            "parts that no",
+            "does not belong in a Debian package",
         ),
         ("a link to dpkg's directory", _deb_with_link("usr/a", "../var/lib/dpkg"), "var/lib/dpkg"),
         ("a link to the directory around it", _deb_with_link("var/a", "lib"), "var/lib/dpkg"),
@@ -273,14 +281,18 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
             tgz(entry("p/package.json"), entry("q/package.json")),
             "one top-level directory",
         ),
-        ("a zip that is longer than it says", WHEEL + b"x", "follows its end"),
+        ("a zip that is longer than it says", WHEEL + b"x", "extra data after the end"),
         ("a zip that lies about its list", b"PK\5\6" + b"\xff" * 16 + b"\0\0", "disagree"),
-        ("a .deb with two archives of data", deb(("control.tar.gz", DATA[1]), DATA, DATA), "parts that no"),
-        ("a .deb without data", deb(("control.tar.gz", DATA[1])), "cut off"),
+        (
+            "a .deb with two archives of data",
+            deb(("control.tar.gz", DATA[1]), DATA, DATA),
+            "does not belong in a Debian package",
+        ),
+        ("a .deb without data", deb(("control.tar.gz", DATA[1])), "truncated"),
         (
             "an image without a layer",
             image(BASE, saved_by_docker=True).replace(b'layer.tar"', b'other.tar"'),
-            "lacks one of its parts",
+            "a blob is missing",
         ),
     ],
 )
@@ -334,11 +346,16 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
 @pytest.mark.parametrize(
     ("limit", "most", "data", "says"),
     [
-        ("MAX_UNPACKED_BYTES", 1 << 20, tgz(entry("d/a", bytes(3 << 20))), "unpacks to more than 0.0 GB"),
-        ("MAX_UNPACKED_BYTES", 1 << 20, gzip.compress(bytes(3 << 20)), "unpacks to more than"),
-        ("MAX_UNPACKED_BYTES", 1 << 20, zstd(bytes(3 << 20)), "unpacks to more than"),
+        ("MAX_UNPACKED_BYTES", 1 << 20, tgz(entry("d/a", bytes(3 << 20))), "unpacked size exceeds 0.0 GB"),
+        ("MAX_UNPACKED_BYTES", 1 << 20, gzip.compress(bytes(3 << 20)), "unpacked size exceeds"),
+        ("MAX_UNPACKED_BYTES", 1 << 20, zstd(bytes(3 << 20)), "unpacked size exceeds"),
         ("MAX_FILES", 2, tgz(*(entry(f"d/{number}") for number in range(3))), "more than 2 files"),
-        ("MAX_NAMES_BYTES", 9, tgz(*(entry(f"d/{number}") for number in range(5))), "names are longer"),
+        (
+            "MAX_NAMES_BYTES",
+            9,
+            tgz(*(entry(f"d/{number}") for number in range(5))),
+            "names in the archive are too long",
+        ),
     ],
 )
 def test_a_bomb_ends_at_a_limit(
@@ -350,7 +367,7 @@ def test_a_bomb_ends_at_a_limit(
 
 
 def test_reading_ends_when_its_time_is_up() -> None:
-    assert "takes too long" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
+    assert "ran out of time" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
 
 
 def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -360,4 +377,4 @@ def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.Monke
 
 def test_a_package_of_npm_is_packed_as_npm_unpacks_it() -> None:
     """npm looks for headers in the bytes that xz has left unpacked."""
-    assert "not what its name says" in read(lzma.compress(NPM), "w.tgz").incomplete
+    assert "does not match the file name" in read(lzma.compress(NPM), "w.tgz").incomplete

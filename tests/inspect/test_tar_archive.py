@@ -53,7 +53,7 @@ def test_a_long_name_that_is_not_ascii_is_refused_only_in_an_npm_package(form: s
     command = ["tar", "c", f"--format={form}", "."]
     assert not read(subprocess.check_output(command, cwd=tmp_path)).incomplete
     (tmp_path / "package.json").write_text("{}")
-    assert "under another name" in read(subprocess.check_output(command, cwd=tmp_path)).incomplete
+    assert "under a different name" in read(subprocess.check_output(command, cwd=tmp_path)).incomplete
 
 
 FIELDS = (0, 1, 99, 100, 108, 116, 124, 135, 136, 156, 157, 257, 262, 265, 329, 337, 345, 475, 476, 500)
@@ -144,7 +144,7 @@ def test_what_is_accepted_npm_and_python_read_alike(count: Callable[..., int]) -
         mutants = [_mutant(random) for _ in range(2000)]
         accepted = {mutant: files for mutant in mutants if (files := _list_as_we_do(mutant))}
         assert len(accepted) > 100
-        question = json.dumps([each.hex() for each in accepted]).encode()
+        question = json.dumps([archive.hex() for archive in accepted]).encode()
         answer = subprocess.check_output(["node", "-e", LIST_AS_NPM_DOES, npm], input=question)
         for (archive, files), line in zip(accepted.items(), answer.splitlines(), strict=True):
             assert files == _list_as_python_does(archive) == json.loads(line), (

@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is new in a release since the one before.
+"""Compares the contents of a release with those of the previous release.
 
-``release`` asks that of files, and ``registry_images`` of images.  The confined ``reader`` makes an
-``inventory`` of each artifact, and finds its ``changes``.  ``memory`` keeps it as a ``written_inventory``.
-``source_files`` says what the repository has.
+``release`` pairs each artifact with its counterpart in the previous release. ``sandboxed_reader`` then reads
+both into an ``inventory``, which describes the files inside an artifact, and runs the rules in ``changes`` on
+the two inventories. ``registry_images`` does the same for container images that must first be downloaded.
+
+``inventory_encoding`` serializes an inventory, so that it can leave the sandbox and be stored in the
+``inventory_cache``. With the cache, a later review does not need the files of the previous release.
+``source_files`` compares an artifact with its Git repository, to find files that only the artifact has.
 """

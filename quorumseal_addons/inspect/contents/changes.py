@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is new in an artifact since the release before, worst first."""
+"""The rules that compare an artifact with its previous version and report signs of a supply-chain attack.
+
+Each rule is a function that takes a ``_Comparison`` and yields findings. ``_RULES`` lists them all. The rules
+look for what is new, such as an install script or a dependency, so that ordinary releases cause few warnings.
+They parse untrusted text, so callers run them through ``sandboxed_reader.compare_inventories``.
+"""
 
 import re
 from collections import defaultdict
@@ -12,13 +17,13 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
 from quorumseal_addons.inspect.contents.inventory import (
-    USUAL_DIRECTORY_MODE,
+    DEFAULT_DIRECTORY_MODE,
     ArchiveFormat,
     ContainedFile,
     Inventory,
 )
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, compare_with_source
-from quorumseal_addons.inspect.findings import alarm, fact, warning
+from quorumseal_addons.inspect.findings import critical, fact, warning
 from quorumseal_addons.inspect.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
 from quorumseal_addons.inspect.installers import containers, debian, java, npm, python
 from quorumseal_addons.inspect.installers.execution_hooks import (
@@ -30,7 +35,7 @@ from quorumseal_addons.inspect.installers.execution_hooks import (
 
 
 class _Comparison(Frozen):
-    """Two inventories, and the file of the older one for each file of the newer one."""
+    """The input of every rule. ``before`` maps a file name in ``new`` to the matching file in ``old``."""
 
     old: Inventory
     new: Inventory
@@ -55,9 +60,14 @@ def find_changes(
     source: SourceFiles | None = None,
     packages_with_scripts: Collection[str] = (),
 ) -> tuple[Finding, ...]:
-    """Return what is new, worst first.  Without ``old`` everything is new: an attacker may have removed it.
+    """Compare two inventories and return the findings, most severe first.
 
-    ``packages_with_scripts`` run a command where they are installed, as a lock file says.
+    Args:
+        old: The previous version of the artifact. If it is None, all contents are treated as new, so that an
+            attacker gains nothing by making the previous version unavailable.
+        new: The artifact under review.
+        source: The files in the source repository, if the artifact should be compared with them too.
+        packages_with_scripts: The dependencies that have an install script, according to a lock file.
     """
     both = _compare(old or Inventory(format=new.format), new)
     both = replace(both, source=source, packages_with_scripts=packages_with_scripts, has_baseline=bool(old))
@@ -67,7 +77,7 @@ def find_changes(
 
 
 def _compare(old: Inventory, new: Inventory) -> _Comparison:
-    """Find the older file for each newer one; builds put hashes into names, such as ``index-1f0c2a7b.js``."""
+    """Match new files with old ones, ignoring hashes and numbers in names such as ``index-1f0c2a7b.js``."""
     before = {name: old.files[name] for name in new.files if name in old.files}
     renamed = defaultdict[str, list[ContainedFile]](list)
     for name, file in old.files.items():
@@ -79,37 +89,37 @@ def _compare(old: Inventory, new: Inventory) -> _Comparison:
     return _Comparison(old=old, new=new, before=before)
 
 
-def _find_hidden(both: _Comparison) -> Iterator[Finding]:
-    """Yield what keeps people from seeing what an artifact does."""
+def _find_inspection_gaps(both: _Comparison) -> Iterator[Finding]:
+    """Report anything that prevents an approver from seeing what an artifact installs."""
     new = both.new
     if new.incomplete:
-        yield alarm("unreadable", f"It could not be read to its end: {new.incomplete}")
+        yield critical("unreadable", f"Cannot fully inspect the artifact: {new.incomplete}")
     if both.old.incomplete:
-        yield alarm(
-            "baseline-unreadable", f"The release before could not be read to its end: {both.old.incomplete}"
+        yield critical(
+            "baseline-unreadable", f"Cannot fully inspect the previous release: {both.old.incomplete}"
         )
     unread = (*new.unread, *npm.find_unreadable_manifests(new))
     for code, text, names in (
-        ("unread-files", "These files decide what runs, and could not be read", unread),
-        ("writes-outside", "Unpacked, it writes files outside its own directory", new.outside),
+        ("unread-files", "Unreadable files that control which code runs automatically", unread),
+        (
+            "writes-outside",
+            "Paths that lead outside the directory where the archive is unpacked",
+            new.outside,
+        ),
         (
             "follows-old-link",
-            "An upgrade follows these links of the previous release, and writes files where they lead",
+            "An upgrade follows these symbolic links from the previous release and writes to their targets",
             tuple(debian.list_followed_links(both.old, new)),
         ),
-        ("hidden-names", "Names of files have characters that no screen shows", new.misleading),
-        (
-            "duplicate-names",
-            "Two files have one name, and installers differ in which they take",
-            new.duplicates,
-        ),
+        ("hidden-names", "File names that contain invisible characters", new.misleading),
+        ("duplicate-names", "Duplicate file names, so installers may keep different files", new.duplicates),
     ):
         if names:
-            yield alarm(code, text, names)
+            yield critical(code, text, names)
 
 
 def _find_moved_top_directory(both: _Comparison) -> Iterator[Finding]:
-    """Report the move that the names of the files leave out.  A new version number is normal."""
+    """Report a renamed top-level directory, which inventory names omit. A new version number is ignored."""
     old, new = both.old.top_directory, both.new.top_directory
     if both.old.files and not both.new.incomplete and drop_numbers(old) != drop_numbers(new):
         move = f"{old or '(none)'} -> {new or '(none)'}"
@@ -117,32 +127,32 @@ def _find_moved_top_directory(both: _Comparison) -> Iterator[Finding]:
 
 
 def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
-    """Report the settings in package.json that npm acts on, other than scripts, commands and dependencies."""
+    """Report the settings in package.json that npm acts on, except scripts, commands, and dependencies."""
     settings = sorted(npm.list_publish_settings(both.new) - npm.list_publish_settings(both.old))
     if unusual := [setting for setting in settings if not npm.is_routine_publish_setting(setting)]:
-        text = "Its package.json reconfigures npm publish, which can send the token or the package elsewhere"
-        yield alarm("publish-config", text, unusual)
+        text = "New settings in package.json could make npm publish send the token or the package elsewhere"
+        yield critical("publish-config", text, unusual)
     if routine := [setting for setting in settings if setting not in unusual]:
-        yield fact("publish-settings", "Its package.json has new settings for npm publish", routine)
+        yield fact("publish-settings", "New settings for npm publish in package.json", routine)
     old_name, new_name = npm.find_package_name(both.old), npm.find_package_name(both.new)
     if old_name and new_name and old_name != new_name:
-        yield alarm(
-            "package-name", "npm would publish it as a different package", [f"{old_name} -> {new_name}"]
-        )
+        yield critical("package-name", "The npm package name has changed", [f"{old_name} -> {new_name}"])
     old, new = npm.list_install_settings(both.old), npm.list_install_settings(both.new)
     if changed := sorted(new - old) or [f"no longer {setting}" for setting in sorted(old - new)]:
         describe = warning if both.has_baseline else fact
-        yield describe("npm-settings", "Its package.json changes how npm installs it", changed)
+        yield describe("npm-settings", "Changed npm installation settings in package.json", changed)
 
 
 def _find_hidden_text(both: _Comparison) -> Iterator[Finding]:
     hidden = _names_where(both, lambda name, file: file.has_hidden_text and is_code(name))
     if hidden:
-        yield alarm("hidden-text", "Code now has characters that no screen shows", hidden)
+        yield critical(
+            "hidden-text", "Code now contains invisible characters that can hide what it does", hidden
+        )
 
 
 def _names_where(both: _Comparison, has: Callable[[str, ContainedFile], bool]) -> list[str]:
-    """Return the files that have a property which they, or those that they replace, did not have before."""
+    """Return the names of the files for which ``has`` is true now but was not in the previous release."""
     had = {name for name, file in both.old.files.items() if has(name, file)}
     had_without_numbers = set(map(drop_numbers, had))
     return [
@@ -154,50 +164,51 @@ def _names_where(both: _Comparison, has: Callable[[str, ContainedFile], bool]) -
     ]
 
 
-def find_autostarts(inventory: Inventory) -> dict[str, ExecutionHook]:
-    """Return all that an artifact makes run by itself, by where that is written."""
+def find_execution_hooks(inventory: Inventory) -> dict[str, ExecutionHook]:
+    """Return everything in an artifact that runs code automatically, keyed by where it is declared."""
     kinds = (npm, python, java, debian, containers)
-    return {autostart.place: autostart for kind in kinds for autostart in kind.find_autostarts(inventory)}
+    return {hook.place: hook for kind in kinds for hook in kind.find_execution_hooks(inventory)}
 
 
-def _find_new_autostarts(both: _Comparison) -> Iterator[Finding]:
-    old, new = find_autostarts(both.old), find_autostarts(both.new)
+def _find_changed_hooks(both: _Comparison) -> Iterator[Finding]:
+    """Report execution hooks that are new, and existing hooks whose command, script, or files changed."""
+    old, new = find_execution_hooks(both.old), find_execution_hooks(both.new)
     found = defaultdict[Finding, list[str]](list)
     for place, hook in new.items():
         before = old.get(place)
         if before is None:
-            found[_describe_autostart(hook)].append(hook.shown)
+            found[_describe_new_hook(hook)].append(hook.shown)
             continue
         if before.command != hook.command:
-            found[warning("other-command", f"It now runs something else {hook.when}")].append(hook.shown)
+            found[warning("other-command", f"Changed command that runs {hook.when}")].append(hook.shown)
         if lines := find_new_lines(before.script, hook.script):
-            changed = warning("changed-script", f"What runs {hook.when} has changed")
+            changed = warning("changed-script", f"New lines in a script that runs {hook.when}")
             found[changed] += [f"{place}: {line}" for line in lines]
         elif place in both.changed:
-            found[fact("touched-script", f"What runs {hook.when} has changed a little")].append(place)
+            found[fact("touched-script", f"Minor changes to a script that runs {hook.when}")].append(place)
         named = [name for name in _find_files_run(hook, both.new) if is_code(name) or not hook.is_on_request]
-        files = [name for name in named if _is_other_text(both, name)]
+        files = [name for name in named if _has_notable_change(both, name)]
         if files:
-            found[warning("changed-run-file", f"A file that runs {hook.when} is new or has changed")] += files
+            found[warning("changed-run-file", f"New or changed files that run {hook.when}")] += files
     for finding in sorted(found, key=lambda finding: AT_INSTALLATION not in finding.says):
         yield replace(finding, quotes=tuple(found[finding]))
 
 
-def _describe_autostart(new: ExecutionHook) -> Finding:
+def _describe_new_hook(new: ExecutionHook) -> Finding:
     if new.is_on_request:
-        return warning("plug-in", f"It can now run {new.when}")
+        return warning("plug-in", f"New code that can run {new.when}")
     code = "install-script" if "install" in new.when else "autostart"
-    return alarm(code, f"It now runs something by itself {new.when}")
+    return critical(code, f"New code that runs automatically {new.when}")
 
 
 _COMMAND_DIRECTORIES: Final = ("usr/local/sbin", "usr/local/bin", "usr/sbin", "usr/bin", "sbin", "bin")
 
 
-def _find_files_run(autostart: ExecutionHook, inventory: Inventory) -> Iterator[str]:
-    """Yield the files of the artifact that a command names, as Node.js and shells find them."""
-    for word in dict.fromkeys(re.findall(r"[\w@./-]+", f"{autostart.command}\n{autostart.script}")):
+def _find_files_run(hook: ExecutionHook, inventory: Inventory) -> Iterator[str]:
+    """Yield the files in the artifact that a hook mentions, resolving names as Node.js and shells do."""
+    for word in dict.fromkeys(re.findall(r"[\w@./-]+", f"{hook.command}\n{hook.script}")):
         path = word.removeprefix("./").strip("/")
-        is_command = inventory.format is ArchiveFormat.IMAGE and word in autostart.command.split()
+        is_command = inventory.format is ArchiveFormat.IMAGE and word in hook.command.split()
         places = _COMMAND_DIRECTORIES if is_command else ()
         for name in (
             path,
@@ -209,56 +220,58 @@ def _find_files_run(autostart: ExecutionHook, inventory: Inventory) -> Iterator[
                 yield name
 
 
-def _is_other_text(both: _Comparison, name: str) -> bool:
-    """Return whether a file is new or has changed; programs do so in each release.
+def _has_notable_change(both: _Comparison, name: str) -> bool:
+    """Return whether a file that a hook runs is new, or has changed in a way that deserves a warning.
 
-    So does what an image is made for, such as its ``main.py``; a shell script only prepares that.
+    Changes to compiled programs are ignored, because they occur in every release. The same applies to the
+    application code of an image, such as its ``main.py``, but not to the shell scripts that start that code.
     """
     old, new = both.old.files.get(name), both.new.files[name]
     is_product = both.new.format is ArchiveFormat.IMAGE and is_code(name) and not name.endswith("sh")
     return old is None or (old.digest != new.digest and not new.is_program and not is_product)
 
 
-def find_needed_packages(inventory: Inventory) -> dict[str, str]:
-    """Return the packages that are fetched or unpacked with an artifact, and which version or address."""
-    return dict(_list_needed_packages(inventory))
+def find_dependencies(inventory: Inventory) -> dict[str, str]:
+    """Return the dependencies that are downloaded or bundled with an artifact, with their version or URL."""
+    return dict(_list_dependencies(inventory))
 
 
-def _list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
-    """Yield every mention of a package: a harmless one must not hide an address."""
-    yield from npm.list_needed_packages(inventory)
+def _list_dependencies(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield every declaration of a dependency, so that a harmless duplicate cannot hide one with a URL."""
+    yield from npm.list_dependencies(inventory)
     for kind in (python, java, debian):
-        yield from kind.find_needed_packages(inventory).items()
+        yield from kind.find_dependencies(inventory).items()
 
 
 _ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)\w[\w+.@-]*:|[^()\s]*/)", re.IGNORECASE)
-"""A URL, a repository or a directory: a version has no slash or colon, and Debian's is in brackets."""
+"""Matches a URL, a Git repository, or a directory in place of a version. A version has no slash or colon,
+except in Debian, where it is in parentheses."""
 
 
 def _find_new_packages(both: _Comparison) -> Iterator[Finding]:
-    old, new = find_needed_packages(both.old), find_needed_packages(both.new)
-    known = set(_list_needed_packages(both.old))
-    elsewhere = {
+    old, new = find_dependencies(both.old), find_dependencies(both.new)
+    known = set(_list_dependencies(both.old))
+    from_url = {
         name: version
-        for name, version in _list_needed_packages(both.new)
+        for name, version in _list_dependencies(both.new)
         if _ADDRESS.match(version) and (name, version) not in known
     }
-    shown = {name: f"{name} {version}".strip() for name, version in (new | elsewhere).items()}
-    scopes = {name.partition("/")[0] for name in npm.find_parts(both.old)}
-    parts = {name for name in npm.find_parts(both.new) if name.partition("/")[0] in scopes}
-    added = [name for name in new if name not in old and name not in elsewhere and name not in parts]
+    shown = {name: f"{name} {version}".strip() for name, version in (new | from_url).items()}
+    scopes = {name.partition("/")[0] for name in npm.find_platform_packages(both.old)}
+    parts = {name for name in npm.find_platform_packages(both.new) if name.partition("/")[0] in scopes}
+    added = [name for name in new if name not in old and name not in from_url and name not in parts]
     before, now = npm.find_registry(both.old), npm.find_registry(both.new)
     if now not in ("", before):
-        describe = alarm if before else warning
-        yield describe("other-registry", "Its lock file now has npm fetch packages from here", [now])
-    if elsewhere:
-        text = "It fetches a package from an address instead of the registry"
-        yield alarm("package-address", text, [shown[name] for name in elsewhere])
+        describe = critical if before else warning
+        yield describe("other-registry", "The lock file now downloads packages from this registry", [now])
+    if from_url:
+        text = "Dependencies that come from a URL or a path instead of the registry"
+        yield critical("package-address", text, [shown[name] for name in from_url])
     if names := [shown[name] for name in added if name in both.packages_with_scripts]:
-        text = "It now needs a package that runs a command on every computer that installs it"
-        yield alarm("package-script", text, names)
+        text = "New dependencies that run an install script on every computer that installs them"
+        yield critical("package-script", text, names)
     if names := [shown[name] for name in added if name not in both.packages_with_scripts]:
-        yield warning("new-package", "It now needs a package that it did not need before", names)
+        yield warning("new-package", "New dependencies", names)
 
 
 _BUILD_FILE: Final = re.compile(
@@ -279,62 +292,59 @@ def _find_differences_from_source(both: _Comparison) -> Iterator[Finding]:
     code = [name for name in found.missing if is_code(name) and name not in in_build]
     different = [name for name in found.different if is_code(name) or _runs_in_build(name)]
     for kind, text, names in (
-        (
-            "foreign-build-file",
-            "A new file runs when it is built, and is not in the source repository",
-            in_build,
-        ),
-        ("differs-from-source", "Code is not what the source repository has under that name", different),
-        ("not-in-source", "New code is not in the source repository", code),
+        ("foreign-build-file", "New build scripts that are not in the source repository", in_build),
+        ("differs-from-source", "Code that differs from the same file in the source repository", different),
+        ("not-in-source", "New code that is not in the source repository", code),
     ):
         if names:
             yield warning(kind, text, names)
     others = found.as_before + len(found.missing) + len(found.different) - len(in_build + code + different)
     if others:
-        text = f"{count_text(others, 'other file')} made by the build, not in the source repository"
+        text = f"{count_text(others, 'other file')} not in the source repository, presumably build output"
         yield fact("built-files", text)
 
 
-def _find_rights(both: _Comparison) -> Iterator[Finding]:
+def _find_new_privileges(both: _Comparison) -> Iterator[Finding]:
     had = {name for name, file in both.old.files.items() if file.is_set_uid}
     if names := [name for name, file in both.new.files.items() if file.is_set_uid and name not in had]:
-        text = "Any user of the computer can now run these programs as their owner, often the administrator"
-        yield alarm("set-uid", text, names)
+        text = "New setuid or similar programs, which give any user extra privileges, often those of root"
+        yield critical("set-uid", text, names)
     if _now_runs_as_root(both):
         before = (both.old.settings.get("User", ""),) if both.has_baseline else ()
-        text = "It now runs as root; before, as" if before else "It runs as root"
-        yield alarm("runs-as-root", text, before)
+        text = (
+            "The container now runs as root instead of this user" if before else "The container runs as root"
+        )
+        yield critical("runs-as-root", text, before)
 
 
 def _now_runs_as_root(both: _Comparison) -> bool:
-    if (
-        both.new.format is not ArchiveFormat.IMAGE or both.new.incomplete
-    ):  # of a damaged one, the user is not known
+    # If an image could not be read completely, its user is unknown.
+    if both.new.format is not ArchiveFormat.IMAGE or both.new.incomplete:
         return False
     return containers.is_root(both.new) and not (both.has_baseline and containers.is_root(both.old))
 
 
 def _find_unreadable_code(both: _Comparison) -> Iterator[Finding]:
-    """Yield code that people could read before, and new code unlike the rest."""
+    """Report very long lines in code that was readable, and minified code in an artifact that had none."""
 
     def is_unreadable(name: str, file: ContainedFile) -> bool:
         return file.longest_line > MAX_READABLE_LINE_BYTES and is_code(name)
 
     names = _names_where(both, is_unreadable)
-    if added_lines := [name for name in both.changed if _has_got_long_line(both, name) and is_code(name)]:
-        text = "Readable code got a line that is too long to read"
-        yield alarm("long-line", text, added_lines)
+    if added_lines := [name for name in both.changed if _has_gained_long_line(both, name) and is_code(name)]:
+        text = "Previously readable code now has a very long line, which may hide obfuscated code"
+        yield critical("long-line", text, added_lines)
     had_some = any(is_unreadable(name, file) for name, file in both.old.files.items())
     others = [name for name in names if name not in added_lines and (name in both.before or not had_some)]
     if others:
-        text = "Code has lines that are too long to read"
+        text = "Minified or obfuscated code, with lines that are too long to review"
         yield warning("minified", text, others)
 
 
-def _has_got_long_line(both: _Comparison, name: str) -> bool:
-    """Return whether a line is new that is far too long, while the rest is about as long as before.
+def _has_gained_long_line(both: _Comparison, name: str) -> bool:
+    """Return whether a file gained a very long line while much of its previous size is still in other lines.
 
-    Minified code has no rest.
+    This pattern suggests an injected payload. In a minified file, the long line is nearly the whole file.
     """
     old, new = both.old.files.get(name), both.new.files[name]
     if old is None or new.longest_line <= max(MAX_READABLE_LINE_BYTES, 4 * old.longest_line):
@@ -345,27 +355,33 @@ def _has_got_long_line(both: _Comparison, name: str) -> bool:
 _PACKED: Final = re.compile(r"\.(?:jar|war|whl|egg|tgz|tar\.\w+|deb|rpm|nupkg|gem|asar|phar|pyc|pyo)$")
 
 
-def _is_closed(name: str, file: ContainedFile) -> bool:
+def _is_opaque(name: str, file: ContainedFile) -> bool:
     return file.is_program or _PACKED.search(name) is not None
 
 
 def _find_programs(both: _Comparison) -> Iterator[Finding]:
-    if names := _names_where(both, _is_closed):
-        had_some = any(_is_closed(name, file) for name, file in both.old.files.items())
+    if names := _names_where(both, _is_opaque):
+        had_some = any(_is_opaque(name, file) for name, file in both.old.files.items())
         describe = fact if had_some else warning
-        yield describe("new-program", "New programs that people can't read", names)
+        yield describe(
+            "new-program", "New binaries or nested archives, which cannot be reviewed as text", names
+        )
 
 
 def _find_commands(inventory: Inventory) -> set[str]:
     return set[str]().union(*(kind.find_commands(inventory) for kind in (npm, python, debian)))
 
 
-def _find_new_places(both: _Comparison) -> Iterator[Finding]:
-    """Yield what an installation puts beside other packages."""
+def _find_new_installed_names(both: _Comparison) -> Iterator[Finding]:
+    """Report new modules, commands, and ``Replaces`` entries, which can override other packages' files."""
     for code, text, find in (
-        ("new-module", "It now installs a module beside those of other packages", python.find_top_modules),
-        ("new-command", "It now installs a command", _find_commands),
-        ("overwrites", "It can now overwrite files of other packages", debian.find_replaced_packages),
+        ("new-module", "New top-level module", python.find_top_modules),
+        ("new-command", "New command installed by the package", _find_commands),
+        (
+            "overwrites",
+            "The package can now overwrite files of these packages",
+            debian.find_replaced_packages,
+        ),
     ):
         if names := sorted(find(both.new) - find(both.old)):
             yield warning(code, text, names)
@@ -380,13 +396,16 @@ def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
     ]
     names = [f"{name}: {value}" for _, name, value in added]
     old_user, user = (inventory.settings.get("User", "") for inventory in (both.old, both.new))
-    # Another name or number can also mean root, and another group can own the image's programs.
+    # Report any change of user: a different name or ID can also mean root, and a different group can own the
+    # image's programs.
     if both.has_baseline and user not in ("", old_user) and not _now_runs_as_root(both):
         names.insert(0, f"User: {user}")
     if names:
-        yield warning("other-settings", "It starts with other settings", names)
+        yield warning(
+            "other-settings", "New or changed settings that can affect how the container runs", names
+        )
     if not both.new.incomplete and (changed := containers.list_changed_settings(both.old, both.new)):
-        yield fact("settings", "These settings of the image are new or have changed", changed)
+        yield fact("settings", "All changes to the image's settings", changed)
 
 
 def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
@@ -397,8 +416,8 @@ def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
     modes = [
         (
             f"{name}/",
-            old.directories.get(name, USUAL_DIRECTORY_MODE),
-            new.directories.get(name, USUAL_DIRECTORY_MODE),
+            old.directories.get(name, DEFAULT_DIRECTORY_MODE),
+            new.directories.get(name, DEFAULT_DIRECTORY_MODE),
         )
         for name in sorted(new.directories.keys() | (old.directories.keys() & set(map(dirname, new.files))))
     ]
@@ -406,22 +425,20 @@ def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
         (name, old.files[name].mode, file.mode) for name, file in new.files.items() if name in old.files
     ]
     if changed := [f"{name}: {now} (was {before})" for name, before, now in modes if now != before]:
-        yield fact("permissions", "These files and directories have other permissions or owners", changed)
+        yield fact("permissions", "Files and directories with changed permissions or owners", changed)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
     if names := sorted(both.new.addresses - both.old.addresses):
-        text = "Its code names an address that it did not name before"
-        yield warning("new-address", text, names)
+        yield warning("new-address", "New network addresses in the code", names)
 
 
 def _find_new_abilities(both: _Comparison) -> Iterator[Finding]:
     if names := sorted(both.new.abilities - both.old.abilities):
-        text = "Its code can do something new"
-        yield warning("new-ability", text, names)
-    first = npm.find_first_files(both.new) - npm.find_first_files(both.old)
+        yield warning("new-ability", "New capabilities in the code", names)
+    first = npm.find_entry_points(both.new) - npm.find_entry_points(both.old)
     if names := sorted(name for name in first if name in both.new.files and name not in both.before):
-        text = "Programs that use it now run a new file"
+        text = "New entry point, which runs when the package is imported or its command is used"
         yield warning("new-entry-point", text, names)
 
 
@@ -434,11 +451,11 @@ def _find_growth(both: _Comparison) -> Iterator[Finding]:
         and is_code(name)
     ]
     if grown:
-        text = "Code is more than three times as large as before"
+        text = "Code files that are more than three times as large as in the previous release"
         yield warning("grown-code", text, grown)
     old, new = _total(both.old), _total(both.new)
     if both.has_baseline and new > 2 * old + 100_000:
-        text = f"It is {new / max(old, 1):.0f} times as large as before"
+        text = f"The contents are {new / max(old, 1):.0f} times as large as in the previous release"
         yield warning("grown", text)
 
 
@@ -447,35 +464,36 @@ def _total(inventory: Inventory) -> int:
 
 
 def _count(both: _Comparison) -> Iterator[Finding]:
+    """Report the numbers of changed files, and list the changed files whose contents were not inspected."""
     # These counts use exact names, because a file that is renamed from a1.js to a2.js has moved.
     old, new = both.old.files, both.new.files
-    kept = old.keys() & new.keys()
-    changed = sum(not old[name].is_installed_like(new[name]) for name in kept)
+    common = old.keys() & new.keys()
+    changed = sum(not old[name].is_installed_like(new[name]) for name in common)
     count = count_text(len(both.new.files), "file")
-    files = f"{count}: {changed} changed, {len(new) - len(kept)} new, {len(old) - len(kept)} gone"
-    sizes = f"{size_text(_total(both.new))} (was {size_text(_total(both.old))})"
-    yield fact("files", f"{files}; {sizes}")
-    closed = [
+    files = f"{count} ({changed} changed, {len(new) - len(common)} added, {len(old) - len(common)} removed)"
+    sizes = f"{size_text(_total(both.new))} (previously {size_text(_total(both.old))})"
+    yield fact("files", f"{files}, {sizes}")
+    opaque = [
         name
         for name in both.changed + both.added
-        if _is_closed(name, both.new.files[name])
+        if _is_opaque(name, both.new.files[name])
         or (both.new.format is ArchiveFormat.FILE and not is_code(name))
     ]
-    if closed:
-        text = "New or changed, and not looked into"
-        yield Finding(code="not-looked-into", mark=Severity.UNKNOWN, says=text, quotes=tuple(closed))
+    if opaque:
+        text = "New or changed files that were not inspected"
+        yield Finding(code="not-looked-into", mark=Severity.UNKNOWN, says=text, quotes=tuple(opaque))
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
-    _find_hidden,
+    _find_inspection_gaps,
     _find_hidden_text,
-    _find_new_autostarts,
+    _find_changed_hooks,
     _find_new_packages,
     _find_differences_from_source,
     _find_unreadable_code,
-    _find_rights,
+    _find_new_privileges,
     _find_programs,
-    _find_new_places,
+    _find_new_installed_names,
     _find_npm_settings,
     _find_moved_top_directory,
     _find_growth,
@@ -485,4 +503,4 @@ _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
     _find_addresses,
     _count,
 )
-"""In this order; of one mark, the earlier matters more."""
+"""All rules, in order of importance. Findings of the same severity are shown in this order."""

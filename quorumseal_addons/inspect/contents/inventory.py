@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The inventory of an artifact: names, sizes and digests, and the few texts that decide what runs."""
+"""The inventory of an artifact: a description of its files that is sufficient to compare two releases.
+
+An inventory records names, sizes, digests, and modes. It contains the text of only those files that tell an
+installer or the operating system what to run or download.
+"""
 
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
@@ -8,23 +12,23 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, field
 
-USUAL_FILE_MODE: Final = "0644"
-USUAL_DIRECTORY_MODE: Final = "0755"
+DEFAULT_FILE_MODE: Final = "0644"
+DEFAULT_DIRECTORY_MODE: Final = "0755"
 
 
 @unique
 class ArchiveFormat(StrEnum):
-    """How an artifact is packed."""
+    """The file format of an artifact."""
 
     ARCHIVE = "archive"
-    """A tar, packed or not: npm packages, source distributions."""
+    """A tar archive, compressed or not, such as an npm package or a Python source distribution."""
     ZIP = "zip"
-    """Wheels and jars, too."""
+    """A zip archive, including a wheel or a jar."""
     DEBIAN = "deb"
     IMAGE = "image"
     """A container image, saved as a file."""
     FILE = "file"
-    """One plain file, with nothing inside that this program reads."""
+    """A single file that is not an archive in any of the other formats."""
 
 
 class ContainedFile(Frozen):
@@ -32,60 +36,62 @@ class ContainedFile(Frozen):
 
     size: int
     digest: str
-    """SHA-256, in hexadecimal."""
+    """The SHA-256 digest of the contents, in hexadecimal."""
     git_digest: str = ""
-    """Git's name for the same bytes; only for a comparison with a repository."""
+    """The Git blob ID of the contents. It is computed only for a comparison with a source repository."""
     is_program: bool = False
-    """Whether it is machine code, which people can't read."""
+    """Whether the file is machine code or bytecode, which a reviewer cannot read."""
     is_set_uid: bool = False
-    """Whether it runs with its owner's rights when another user starts it."""
+    """Whether the file runs with extra privileges, through setuid, setgid, or Linux capabilities."""
     longest_line: int = 0
-    """Of code, its longest line, if it has one of more than 1,000 bytes: people can't read such code."""
+    """The length of the longest line if the file is code and that line exceeds 1,000 bytes, or else 0."""
     has_hidden_text: bool = False
-    """Whether a text has characters that no screen shows, or that turn the order of others around."""
+    """Whether the file is code that contains invisible characters or bidirectional text controls."""
     link: str = ""
-    """Where a link leads."""
+    """The target of a symbolic link, or a description of a device or pipe. It is empty for a regular file."""
     mode: str = ""
     """The permissions in octal, followed by anything else that an installer sets, such as an owner other than
-    root.  It is empty if the archive stores none."""
+    root. It is empty if the archive stores none."""
 
     def has_contents_of(self, other: "ContainedFile") -> bool:
+        """Return whether both files have the same bytes or the same link target."""
         return (self.digest, self.link) == (other.digest, other.link)
 
     def is_installed_like(self, other: "ContainedFile") -> bool:
+        """Return whether both files have the same contents, mode, and privileges."""
         return self.has_contents_of(other) and (self.mode, self.is_set_uid) == (other.mode, other.is_set_uid)
 
 
 class Inventory(Frozen):
-    """What is inside an artifact, under the names that an installer uses.
+    """The contents of an artifact, listed under the names that an installer uses.
 
-    Names leave out the ``top_directory``, and the version in a wheel's ``.dist-info`` and ``.data`` directories.
+    Names omit the ``top_directory``, and the version in a wheel's ``.dist-info`` and ``.data`` directories.
     """
 
     format: ArchiveFormat
     files: Mapping[str, ContainedFile] = field(default_factory=dict)
     directories: Mapping[str, str] = field(default_factory=dict)
-    """The modes of the directories that the files do not imply: empty directories, and those with an unusual mode."""
+    """The modes of the directories that are empty or have a non-default mode. The files imply all others."""
     top_directory: str = ""
     """The directory that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)
-    """The files that decide what runs by itself and what else is fetched: see ``deciding_files``."""
+    """The text of the files that control what runs or is downloaded (see ``formats.install_metadata``)."""
     addresses: frozenset[str] = frozenset()
-    """Hosts that its code names in addresses."""
+    """The host names of the URLs in the artifact's code."""
     abilities: frozenset[str] = frozenset()
-    """What its code can do that attacks need, such as starting other programs."""
+    """The capabilities of the code that attacks often rely on, such as starting other programs."""
     settings: Mapping[str, str] = field(default_factory=dict)
-    """Of a container image, by their names there, such as ``Entrypoint``; lists as a shell takes them."""
+    """The settings of a container image, such as ``Entrypoint``. A list is stored as shell-quoted words."""
     outside: tuple[str, ...] = ()
     """Files that would be written outside the directory into which the artifact is unpacked."""
     duplicates: tuple[str, ...] = ()
-    """Names that two files have: which one counts depends on the installer."""
+    """Names that several files share, so that the installed file depends on the installer."""
     misleading: tuple[str, ...] = ()
-    """Names with characters that no screen shows, or that turn text around."""
+    """File names that contain invisible characters or bidirectional text controls."""
     unread: tuple[str, ...] = ()
-    """Files that decide what runs, and could not be read."""
+    """Files that belong in ``texts`` but could not be read."""
     incomplete: str = ""
-    """Why the artifact was not read to its end; empty if it was."""
+    """The reason why the artifact could not be read completely, or an empty string if it was."""
 
 
 def has_contents(directory: str, sorted_names: Sequence[str]) -> bool:

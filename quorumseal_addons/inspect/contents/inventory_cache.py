@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The inventories that an agent keeps, so that nobody needs the last release's files to compare with it."""
+"""Caches inventories on disk, so that a review does not need the files of the previous release."""
 
 import os
 from contextlib import suppress
@@ -12,17 +12,21 @@ from quorumseal_addons.inspect.contents.inventory import Inventory
 from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
 
 MAX_INVENTORIES: Final = 2000
-"""One takes 6 to 134 kB; a release has up to a thousand artifacts."""
+"""A typical inventory takes 6 to 134 kB, and a release can have up to a thousand artifacts."""
 MAX_INVENTORY_BYTES: Final = 4 << 20
 
 
 class InventoryCache:
-    """A directory that may be lost or damaged at any time.  Without one, it keeps nothing."""
+    """A least-recently-used cache of inventories, which tolerates missing and corrupt files.
+
+    If ``directory`` is None, nothing is cached.
+    """
 
     def __init__(self, directory: str | None = None) -> None:
         self._directory = Path(directory) if directory else None
 
     def find(self, key: str) -> Inventory | None:
+        """Return the inventory that is cached under ``key``, or None if it is missing or corrupt."""
         if self._directory is None:
             return None
         file = self._directory / key
@@ -30,14 +34,14 @@ class InventoryCache:
             try:
                 inventory = read_inventory_bytes(file.read_bytes())
             except ValueError:
-                file.unlink()  # so that the next review looks for the artifact again
+                file.unlink()  # Without the cache file, the next review searches for the artifact again.
                 return None
-            os.utime(file)  # the oldest go first
+            os.utime(file)  # Eviction removes the file with the oldest modification time.
             return inventory
         return None
 
     def keep(self, key: str, inventory: Inventory) -> None:
-        """Keep one that is complete, and of moderate length."""
+        """Cache an inventory unless it is incomplete or too large. Write errors are ignored."""
         if self._directory is None or inventory.incomplete:
             return
         data = write_inventory(inventory)

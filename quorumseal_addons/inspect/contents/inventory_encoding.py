@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The compact written form of an inventory: an agent keeps it, and a reading process answers with it.
+"""The binary encoding of an inventory, which is used in the cache and as the output of a sandboxed reader.
 
-A packed head line, then one record for each string and file.  An attacker may have written it, so its reader
-is small, takes a bounded amount of memory, and accepts one way to write each inventory.
+The encoding is a zlib stream that contains a header line followed by one record for each string and file. A
+compromised reader process controls these bytes. The decoder is therefore small, uses a bounded amount of
+memory, and accepts only one sequence of records for each inventory.
 """
 
 import struct
@@ -12,9 +13,9 @@ from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 
-MAX_WRITTEN_BYTES: Final = 32 << 20
-"""Unpacked.  It has room for all that ``unpacking.Budget`` allows."""
-_MARK: Final = b"quorumseal inventory 3\n"
+MAX_ENCODED_BYTES: Final = 32 << 20
+"""The limit after decompression. It is large enough for any inventory that ``ResourceBudget`` allows."""
+_HEADER: Final = b"quorumseal inventory 3\n"
 _COUNT: Final = struct.Struct(">I")
 _FILE: Final = struct.Struct(">QIB32s20s")
 _IS_PROGRAM, _IS_SET_UID, _HAS_HIDDEN_TEXT, _HAS_GIT_DIGEST = 1, 2, 4, 8
@@ -23,8 +24,8 @@ _MAX_LINE: Final = 0xFFFFFFFF
 
 
 def write_inventory(inventory: Inventory) -> bytes:
-    """Return an inventory in its written form."""
-    return zlib.compress(_MARK + b"".join(_write_parts(inventory)), 1)
+    """Encode and compress an inventory."""
+    return zlib.compress(_HEADER + b"".join(_write_parts(inventory)), 1)
 
 
 def _write_parts(inventory: Inventory) -> Iterator[bytes]:
@@ -62,30 +63,30 @@ def _write_file(file: ContainedFile) -> bytes:
 
 
 def read_inventory_bytes(data: bytes) -> Inventory:
-    """Return a written inventory; raise ``ValueError`` if it is damaged."""
+    """Decode the output of ``write_inventory``, and raise ``ValueError`` if it is corrupt."""
     try:
         reader = _Reader(_inflate(data))
         inventory = reader.read_inventory()
     except (struct.error, zlib.error, UnicodeDecodeError) as error:
-        raise ValueError(f"the inventory is damaged: {error}") from None
+        raise ValueError(f"the inventory is corrupt: {error}") from None
     if not reader.is_at_end:
-        raise ValueError("the inventory is damaged: something follows its end")
+        raise ValueError("the inventory is corrupt: it has trailing data")
     return inventory
 
 
 def _inflate(data: bytes) -> bytes:
     inflater = zlib.decompressobj()
-    unpacked = inflater.decompress(data, MAX_WRITTEN_BYTES)
-    if not inflater.eof or inflater.unused_data or not unpacked.startswith(_MARK):
-        raise ValueError("the inventory is damaged or too large")
+    unpacked = inflater.decompress(data, MAX_ENCODED_BYTES)
+    if not inflater.eof or inflater.unused_data or not unpacked.startswith(_HEADER):
+        raise ValueError("the inventory is corrupt or too large")
     return unpacked
 
 
 class _Reader:
-    """Reads one record after another."""
+    """Decodes the records of a decompressed inventory in sequence."""
 
     def __init__(self, data: bytes) -> None:
-        self._data, self._at = data, len(_MARK)
+        self._data, self._at = data, len(_HEADER)
 
     @property
     def is_at_end(self) -> bool:
@@ -120,14 +121,14 @@ class _Reader:
         return {name: self._read_text() for name in self._read_names()}
 
     def _read_names(self) -> Iterable[str]:
-        """Yield the names of a table, in order.  The caller reads the value of each before the next."""
+        """Yield the sorted keys of a table. The caller must read a key's value before taking the next key."""
         (count,) = _COUNT.unpack_from(self._data, self._at)
         self._at += _COUNT.size
         before = None
         for _ in range(count):
             name = self._read_text()
             if before is not None and name <= before:
-                raise ValueError("the inventory is damaged: its names are not in order")
+                raise ValueError("the inventory is corrupt: its names are not sorted")
             yield (before := name)
 
     def _read_text(self) -> str:
@@ -135,14 +136,14 @@ class _Reader:
         start = self._at + _COUNT.size
         self._at = start + length
         if self._at > len(self._data):
-            raise ValueError("the inventory is cut off")
+            raise ValueError("the inventory is truncated")
         return self._data[start : self._at].decode()
 
     def _read_file(self) -> ContainedFile:
         size, longest_line, flags, digest, git_digest = _FILE.unpack_from(self._data, self._at)
         self._at += _FILE.size
         if flags > _ALL_FLAGS or (any(git_digest) and not flags & _HAS_GIT_DIGEST):
-            raise ValueError("the inventory is damaged: a file has the wrong flags")
+            raise ValueError("the inventory is corrupt: a file has invalid flags")
         return ContainedFile(
             size=size,
             digest=digest.hex(),

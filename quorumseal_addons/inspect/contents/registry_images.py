@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is new inside an image of a registry since the one before, for each of its platforms.
+"""Compares a container image in a registry with the image of the previous release, platform by platform.
 
-Each platform is downloaded as an OCI layout, and then read like any saved image. Layers that it shares with
-the image before are read too, because they decide what a change in an upper layer means. If the layers cannot
-be read, the finding is critical: a requester could otherwise hide an image by making it large.
+Each platform is downloaded as an OCI layout and then read like any saved image. Layers that it shares with
+the previous image are read too, because they determine the effect of a change in an upper layer. If the
+layers cannot be read, the finding is critical. Otherwise, a requester could avoid inspection by making the
+image too large.
 """
 
 import hashlib
@@ -31,25 +32,25 @@ from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
-from quorumseal_addons.inspect.findings import alarm, place_finding, warning
+from quorumseal_addons.inspect.findings import critical, label_finding, warning
 from quorumseal_addons.inspect.formats.container_image import blob_name
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK
 
 MAX_LAYERS_BYTES: Final = 2 << 30
-"""Packed, for one platform: so much is fetched to look into it."""
+"""The most compressed layer data that is downloaded to inspect one platform."""
 MAX_DESCRIPTION_SECONDS: Final = 7.0
-_UNREAD: Final = "This machine did not look into the image"
+_UNREAD: Final = "The container image was not inspected"
 
 
 class RegistryImage(Frozen):
-    """An image, and where its layers are."""
+    """An image's metadata, and the repository from which its layers can be downloaded."""
 
     repository: Repository
     image: Image
 
 
 def open_image(reference: ImageReference, allowlist: Allowlist | None, until: float) -> RegistryImage:
-    """Read an image's description, without its layers."""
+    """Download an image's index, manifests, and configurations, but not its layers."""
     repository = Repository(
         reference, allowlist=allowlist, seconds=min(MAX_DESCRIPTION_SECONDS, until - time.monotonic())
     )
@@ -60,25 +61,28 @@ def open_image(reference: ImageReference, allowlist: Allowlist | None, until: fl
 
 
 class ImageReader:
-    """Downloads and reads the platforms of images, and remembers them."""
+    """Downloads one platform of an image at a time, reads its inventory, and caches the result."""
 
-    def __init__(self, memory: InventoryCache, until: float) -> None:
-        self._memory, self.until = memory, until
+    def __init__(self, cache: InventoryCache, until: float) -> None:
+        self._cache, self.until = cache, until
 
     def read(self, repository: Repository, platform: Platform) -> Inventory:
+        """Return the inventory of a platform, or raise ``ImageError`` if it cannot be downloaded."""
         key = hashlib.sha256(_write_index(platform)).hexdigest()
-        if (known := self._memory.find(key)) is not None:
+        if (known := self._cache.find(key)) is not None:
             return known
         if (size := platform.size) > MAX_LAYERS_BYTES:
-            raise ImageError("image.unreachable", f"it would have to fetch {size / 1e6:.1f} MB")
+            raise ImageError("image.unreachable", f"the download would be too large ({size / 1e6:.1f} MB)")
         try:
             with NamedTemporaryFile() as copy:
                 _save(repository, platform, copy)
                 copy.flush()
                 found = read_inventory(copy.name, "image.tar", until=self.until)
         except OSError:
-            raise ImageError("image.unreachable", "this machine has no room for its layers") from None
-        self._memory.keep(key, found)
+            raise ImageError(
+                "image.unreachable", "the layers could not be saved to a temporary file"
+            ) from None
+        self._cache.keep(key, found)
         return found
 
 
@@ -89,7 +93,7 @@ def _write_index(platform: Platform) -> bytes:
 
 
 def _save(repository: Repository, platform: Platform, copy: IO[bytes]) -> None:
-    """Write a platform as an OCI layout in a tar."""
+    """Download one platform of an image, and write it to ``copy`` as a tar of an OCI layout."""
     documents = {blob_name(digest_of(data)): data for data in platform.documents}
     for name, data in {"index.json": _write_index(platform), **documents}.items():
         copy.write(_write_header(name, len(data)) + data + _pad(len(data)))
@@ -112,10 +116,10 @@ def _pad(size: int) -> bytes:
 
 
 def _check_attestations(new: RegistryImage) -> None:
-    """Refuse an image unless the blobs that its index calls statements really are statements."""
+    """Reject an image if a blob that its index lists as an attestation is not an in-toto statement."""
     statements = dict.fromkeys(new.image.attestations)
     if (size := sum(statement.size for statement in statements)) > MAX_LAYERS_BYTES:
-        raise ImageError("image.unreachable", f"it would have to fetch {size / 1e6:.1f} MB")
+        raise ImageError("image.unreachable", f"the download would be too large ({size / 1e6:.1f} MB)")
     if not all(image_parser.is_statement(_fetch_head(new.repository, blob)) for blob in statements):
         image_parser.refuse_image(image_parser.FALSE_ATTESTATION)
 
@@ -127,34 +131,36 @@ def _fetch_head(repository: Repository, blob: Descriptor) -> bytes:
     return bytes(head)
 
 
-def compare_images(inputs: InspectionInput, memory: InventoryCache, until: float) -> Iterator[Finding]:
-    """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
-    images, last = _list_images(inputs.artifacts), inputs.baseline
-    earlier, reader = _list_images(last.artifacts if last else ()), ImageReader(memory, until)
+def compare_images(inputs: InspectionInput, cache: InventoryCache, until: float) -> Iterator[Finding]:
+    """Yield the findings for each image of a release. Images are fetched by digest, because tags can move."""
+    images, baseline = _list_images(inputs.artifacts), inputs.baseline
+    earlier, reader = _list_images(baseline.artifacts if baseline else ()), ImageReader(cache, until)
     allowlist = Allowlist(prefixes=inputs.fetch)
     for image in images:
-        before, old = _find_image_before(image, earlier), None
+        before, old = _find_previous_image(image, earlier), None
         try:
             new = open_image(read_reference(image.pinned), allowlist, until)
         except QuorumsealError as reason:
-            # The review treats a registry that does not answer like a file that is not on this machine.
-            describe = warning if reason.code in UNAVAILABLE_CODES else alarm
-            yield place_finding(describe("image-unread", _UNREAD, [str(reason)]), image.name)
+            # An unreachable registry is only a warning, like a release file that the approver does not have.
+            describe = warning if reason.code in UNAVAILABLE_CODES else critical
+            yield label_finding(describe("image-unread", _UNREAD, [str(reason)]), image.name)
             continue
-        if last and before is None:
-            yield warning("new-artifact", f"{last.version} had no such image", [image.name])
-        elif last and before:
+        if baseline and before is None:
+            yield warning(
+                "new-artifact", f"New image that was not in version {baseline.version}", [image.name]
+            )
+        elif baseline and before:
             try:
                 old = open_image(read_reference(before.pinned), allowlist, until)
             except QuorumsealError as reason:
-                says = f"The image of {last.version} cannot be fetched, so everything counts as new"
+                says = f"Cannot download the image of {baseline.version}, so all contents are treated as new"
                 yield warning("baseline-missing", says, _explain(reason))
         for found in find_image_changes(old, new, reader):
-            yield place_finding(found, image.name) if len(images) > 1 else found
+            yield label_finding(found, image.name) if len(images) > 1 else found
 
 
 def _explain(error: QuorumsealError) -> list[str]:
-    """Return why a registry did not help, and what the approver can do about it."""
+    """Return the reason for a registry error and, if available, what the approver can do about it."""
     return [str(error), error.next_step] if isinstance(error, ImageError) else [str(error)]
 
 
@@ -165,8 +171,8 @@ def _list_images(artifacts: Sequence[LocalFile]) -> tuple[RequestedImage, ...]:
     )
 
 
-def _find_image_before(image: RequestedImage, earlier: Sequence[RequestedImage]) -> RequestedImage | None:
-    """Return the earlier image of the same name, or the only one."""
+def _find_previous_image(image: RequestedImage, earlier: Sequence[RequestedImage]) -> RequestedImage | None:
+    """Return the previous release's image with the same name, or its only image if it had just one."""
     return next(
         (
             requested_image
@@ -178,13 +184,16 @@ def _find_image_before(image: RequestedImage, earlier: Sequence[RequestedImage])
 
 
 def find_image_changes(old: RegistryImage | None, new: RegistryImage, reader: ImageReader) -> list[Finding]:
-    """Return what is new, worst first, and for which platforms; without ``old`` everything is new."""
+    """Compare two images and return the findings, most severe first.
+
+    A finding that applies to only some platforms names them. If ``old`` is None, all contents count as new.
+    """
     found = dict[Finding, list[str]]()
     for name, change in _find_platform_changes(old, new, reader):
         found.setdefault(change, []).append(name)
     everywhere = len(new.image.platforms)
     return [
-        change if len(platforms) == everywhere else place_finding(change, f"for {' and '.join(platforms)}")
+        change if len(platforms) == everywhere else label_finding(change, f"for {' and '.join(platforms)}")
         for change, platforms in sorted(found.items(), key=lambda item: item[0].mark.rank)
     ]
 
@@ -201,9 +210,9 @@ def _find_platform_changes(
     for platform in new.image.platforms:
         before = earlier.get(platform.name)
         if old and not before:
-            text = "The image before was not made for this platform"
+            text = "New platform that the previous image did not support"
             yield platform.name, warning("new-platform", text)
-        if error is None:  # else its registry would take as long again
+        if error is None:  # After one failure, skip the downloads, which could each time out again.
             try:
                 now = reader.read(new.repository, platform)
             except QuorumsealError as reason:
@@ -212,7 +221,7 @@ def _find_platform_changes(
                 changes = _compare_with_baseline(old.repository if old else None, before, now, reader)
                 yield from ((platform.name, change) for change in changes)
                 continue
-        yield platform.name, alarm("image-unread", _UNREAD, [str(error)])
+        yield platform.name, critical("image-unread", _UNREAD, [str(error)])
         yield from ((platform.name, change) for change in _compare_settings(before, platform, reader.until))
 
 
@@ -222,14 +231,14 @@ def _compare_with_baseline(
     try:
         old = reader.read(repository, before) if repository and before else None
     except QuorumsealError as reason:
-        says = "The layers of the image before cannot be fetched, so everything counts as new"
+        says = "Cannot download the layers of the previous image, so all contents are treated as new"
         missing = warning("baseline-missing", says, _explain(reason))
         return [missing, *compare_inventories(None, now, until=reader.until)]
     return compare_inventories(old, now, until=reader.until)
 
 
 def _compare_settings(old: Platform | None, new: Platform, until: float) -> list[Finding]:
-    """Compare how both start, without any layer."""
+    """Return the warnings that follow from the images' settings alone, if the layers are unavailable."""
     before, now = (
         Inventory(format=ArchiveFormat.IMAGE, settings=platform.configuration.settings)
         for platform in (old or new, new)

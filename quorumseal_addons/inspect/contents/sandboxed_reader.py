@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads and compares artifacts under confinement: their makers may want to harm, or to waste time."""
+"""Reads and compares artifacts in sandboxed processes.
+
+An artifact may be crafted to exploit a parser or to exhaust time and memory. If a sandboxed process fails,
+these functions return an incomplete result or a critical finding instead of raising an exception.
+"""
 
 import hashlib
 import os
@@ -14,26 +18,33 @@ from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
-from quorumseal_addons.inspect.findings import alarm, read_answer, write_answer
+from quorumseal_addons.inspect.findings import critical, read_answer, write_answer
 from quorumseal_addons.inspect.formats.artifact import load_decoders, read_artifact
 from quorumseal_addons.inspect.formats.file_collector import FileSelection
-from quorumseal_addons.inspect.sandbox import run_confined
+from quorumseal_addons.inspect.sandbox import run_sandboxed
 
 MAX_MEMORY_BYTES: Final = 256 << 20
 MAX_READING_SECONDS: Final = 5.0
-"""Of processor time; then the process has 2 more to write down what it found."""
+"""The base allowance of CPU time for one artifact. The process gets 2 more seconds to write its result."""
 _MIN_BYTES_PER_SECOND: Final = 10 << 20
-"""Large artifacts get more time: what is made to be slow to read is small."""
+"""Large artifacts get extra time in proportion to their size. A decompression bomb is too small to gain."""
 _MAX_COMPARING_SECONDS: Final = 4
 _LENGTH_BYTES: Final = 4
-UNFINISHED: Final = alarm(
-    "not-compared", "What is new in it is not known: comparing takes too much time or memory"
+UNFINISHED: Final = critical(
+    "not-compared", "The changes are unknown: the comparison ran out of time or memory"
 )
 
 
 def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool = False) -> Inventory:
-    """Return what is inside an artifact of this name.  If not all was read, ``incomplete`` says why."""
-    answer = _read_confined(
+    """Return the inventory of an artifact. If reading failed, its ``incomplete`` field gives the reason.
+
+    Args:
+        path: The location of the artifact on disk.
+        name: The artifact's file name in the release, which affects how installers interpret it.
+        until: The deadline, as a value of ``time.monotonic``.
+        with_git_digests: Whether to compute Git blob IDs for a comparison with a source repository.
+    """
+    answer = _read_sandboxed(
         path,
         lambda descriptor, seconds: write_inventory(
             read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests)
@@ -43,30 +54,34 @@ def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool
     try:
         return read_inventory_bytes(answer)
     except ValueError:
-        return Inventory(format=ArchiveFormat.FILE, incomplete="reading it takes too much time or memory")
+        return Inventory(format=ArchiveFormat.FILE, incomplete="the reader ran out of time or memory")
 
 
 def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until: float) -> dict[str, bytes]:
-    """Return the contents of some files of an artifact's inventory, by digests that are computed here."""
+    """Read an artifact again, and return the contents of ``files`` keyed by SHA-256 digest.
+
+    The digests are recomputed outside the sandbox, so a compromised reader cannot substitute other contents.
+    Files that could not be read are omitted.
+    """
     selection = FileSelection(files)
 
     def read(descriptor: int, seconds: float) -> bytes:
         read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
-        return b"".join(len(each).to_bytes(_LENGTH_BYTES) + each for each in selection.found.values())
+        return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
 
-    answer = BytesIO(_read_confined(path, read, until) if selection.sizes else b"")
+    answer = BytesIO(_read_sandboxed(path, read, until) if selection.sizes else b"")
     while length := answer.read(_LENGTH_BYTES):
         content = answer.read(int.from_bytes(length))
         selection.offer(hashlib.sha256(content).hexdigest(), content)
     return selection.found
 
 
-def _read_confined(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
+def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
     load_decoders()
     with open_plain_file(path) as artifact:
         descriptor = artifact.fileno()
         seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
-        return run_confined(
+        return run_sandboxed(
             lambda: read(descriptor, seconds),
             memory_bytes=MAX_MEMORY_BYTES,
             cpu_seconds=ceil(seconds) + 2,
@@ -83,8 +98,8 @@ def compare_inventories(
     source: SourceFiles | None = None,
     packages_with_scripts: Collection[str] = (),
 ) -> list[Finding]:
-    """Return what ``find_changes`` finds; what it does not finish is an alarm."""
-    answer = run_confined(
+    """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
+    answer = run_sandboxed(
         lambda: write_answer(
             find_changes(old, new, source=source, packages_with_scripts=packages_with_scripts)
         ),

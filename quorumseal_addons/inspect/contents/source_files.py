@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a git repository has, to compare an artifact with its source."""
+"""Compares an artifact with a Git commit, to detect code that was injected during the build or packaging."""
 
 import os
 import subprocess
@@ -13,55 +13,63 @@ from quorumseal.frozen import Frozen
 from quorumseal_addons.inspect.contents.inventory import Inventory
 
 _MAX_GIT_SECONDS: Final = 60
-# An attacker may have made the repository: git must run and fetch nothing, and replace no object.
+# The repository may be malicious, so Git must not run its commands, fetch objects, or apply replace refs.
 _GIT: Final = ("git", "-c", "core.fsmonitor=false", "-c", "protocol.allow=never")
 _ENVIRONMENT: Final = {"GIT_NO_LAZY_FETCH": "1", "GIT_NO_REPLACE_OBJECTS": "1", "GIT_TERMINAL_PROMPT": "0"}
 
 
 SourceFiles: TypeAlias = Mapping[str, str]
-"""The files of a commit by their paths: Git's name for the bytes of each."""
+"""Maps the path of each file in a Git commit to its blob ID."""
 
 
 class SourceDifference(Frozen):
     """Files of an artifact that its source repository does not have."""
 
     different: tuple[str, ...] = ()
-    """The repository has other bytes under this name."""
+    """Files whose contents differ from those of the file with the same name in the repository."""
     missing: tuple[str, ...] = ()
-    """New since the release before, and not in the repository."""
+    """Files that are neither in the repository nor in the previous release."""
     as_before: int = 0
-    """How many others the repository lacks, as it did for the release before: what the build makes."""
+    """The number of files that are not in the repository but were in the previous release (build output)."""
 
 
 def read_source_files(source: str) -> SourceFiles:
-    """Return the files of a directory's current commit, or of a commit in the current directory's repository."""
+    """List the files of a Git commit.
+
+    Args:
+        source: A directory, whose ``HEAD`` is used, or a revision of the repository in the current directory.
+    """
     directory, commit = (source, "HEAD") if Path(source).is_dir() else (".", source)
     name = _run_git(directory, "rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}").strip()
     listed = _run_git(directory, "ls-tree", "-rz", "--full-tree", name).split("\0")
     entries = (entry.partition("\t") for entry in listed)
-    # Not submodules: their commits are elsewhere, so one could be named by the digest of any file.
+    # Submodules are skipped. Git does not check their commit IDs, so an attacker could enter any file's ID.
     return {path: about.partition(" blob ")[2] for about, _, path in entries if " blob " in about}
 
 
-def _run_git(directory: str, *words: str) -> str:
+def _run_git(directory: str, *arguments: str) -> str:
     try:
-        done = subprocess.run(  # noqa: S603 - options cannot be injected: see --end-of-options
-            [*_GIT, "-C", directory, *words],
+        process = subprocess.run(  # noqa: S603 - options cannot be injected: see --end-of-options
+            [*_GIT, "-C", directory, *arguments],
             capture_output=True,
             check=True,
             timeout=_MAX_GIT_SECONDS,
             env={**os.environ, **_ENVIRONMENT},
         )
     except FileNotFoundError:
-        raise UserFacingError("usage.file", "--source needs git", "Install it.") from None
+        raise UserFacingError("usage.file", "--source requires Git", "Install Git and try again.") from None
     except (subprocess.CalledProcessError, subprocess.TimeoutExpired):
-        next_step = "Name a directory with a git repository, or a commit of the one that you are in."
-        raise UserFacingError("usage.file", "--source names no commit that git can read", next_step) from None
-    return done.stdout.decode("utf-8", "replace")
+        reason = "Git cannot read the commit that --source specifies"
+        next_step = "Specify the directory of a Git repository, or a commit in the current repository."
+        raise UserFacingError("usage.file", reason, next_step) from None
+    return process.stdout.decode("utf-8", "replace")
 
 
 def compare_with_source(old: Inventory, new: Inventory, source: SourceFiles) -> SourceDifference:
-    """Find files that are not in the repository; its path may be longer there, as in ``src/…``."""
+    """Return the files of ``new`` whose contents are nowhere in the repository.
+
+    A file's path in the repository may have extra leading directories, such as ``src/``.
+    """
     known = set(source.values())
     paths = defaultdict[str, list[str]](list)
     for path in source:

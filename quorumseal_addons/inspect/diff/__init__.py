@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The change between two packages, for people to read: what will be installed, whatever a repository shows.
+"""Builds and renders the line-by-line diff between two releases.
 
-``packages`` finds the files that differ, ``lines`` how their texts do, and ``places`` where a warning points.
-The result, a ``change``, is drawn as a ``screen`` or a ``page``.  ``for_review`` is the child process that an
-agent asks.
+The diff is computed from the packages themselves, so it shows what users will install even if the source
+repository shows something else.
+
+``packages`` finds the files that differ and reads their contents, ``lines`` compares their text, and
+``warning_locations`` attaches each warning to the files and lines that caused it. The result is a
+``ReleaseDiff`` (see ``model``), which ``screen`` renders for the terminal and ``html`` renders as a web page.
+``worker`` is the child process that does all of this for an agent during a review.
 """

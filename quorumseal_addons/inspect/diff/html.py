@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A change as one file for a browser.  It has no script, and loads nothing."""
+"""Renders a diff as a self-contained HTML page, which has no scripts and loads no other resources."""
 
 from pathlib import Path
 
@@ -10,7 +10,8 @@ from quorumseal_addons.inspect.diff.model import CAVEAT, ReleaseDiff, line_text
 
 
 def draw_page(change: ReleaseDiff) -> str:
-    template = environment().from_string(Path(__file__).with_suffix(".html").read_text("utf-8"))
+    """Return the HTML page for a diff, with all untrusted text escaped."""
+    template = environment().from_string(Path(__file__).with_name("page.html").read_text("utf-8"))
     return template.render(
         change=change,
         caveat=CAVEAT,

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How two texts differ.  Applied to the old one, the lines always give the new one."""
+"""Compares two texts line by line.
+
+The diff is not always minimal, but it is complete: every line that differs is part of it.
+"""
 
 import re
 import time
@@ -10,16 +13,19 @@ from typing import Final
 from quorumseal_addons.inspect.diff.model import MAX_LINE_CHARS, DiffLine
 
 MAX_LINES: Final = 30_000
-"""Of one file: the search for a common part can take their square."""
+"""The most lines that are compared in one file. The search for matching lines can take quadratic time."""
 _MAX_SECONDS: Final = 2.0
-_LINES_AROUND: Final = 3
+_CONTEXT_LINES: Final = 3
 _BEGINNING_CHARS: Final = 120
 _LINE: Final = re.compile(r".*\n|.+")
-"""Only a line feed ends it."""
+"""Only a line feed ends a line. Other separators stay within the line, where they are shown escaped."""
 
 
 class _Matcher(SequenceMatcher[str]):
-    """Texts can be made to take hours.  Once time is up, what is left counts as replaced."""
+    """A ``SequenceMatcher`` with a deadline, because a crafted text could take hours to compare.
+
+    After the deadline, all lines that have not been matched yet are reported as replaced.
+    """
 
     def __init__(self, old: list[str], new: list[str], until: float) -> None:
         super().__init__(None, old, new)
@@ -33,11 +39,11 @@ class _Matcher(SequenceMatcher[str]):
 
 
 def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
-    """Return the lines that differ, in hunks with a few around them."""
-    before, after = (_LINE.findall(each.decode("utf-8", "surrogateescape")) for each in (old, new))
+    """Return the hunks of a diff, each with a few unchanged lines of context."""
+    before, after = (_LINE.findall(data.decode("utf-8", "surrogateescape")) for data in (old, new))
     return tuple(
         tuple(line for step in hunk for line in _lines_of(before, after, *step))
-        for hunk in _Matcher(before, after, until).get_grouped_opcodes(_LINES_AROUND)
+        for hunk in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES)
     )
 
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What differs between two releases.  Names and lines are foreign text."""
+"""The data model of a diff between two releases.
+
+File names and lines are untrusted text, and must be escaped before they are displayed. The field names of
+``ChangedFile`` and ``DiffLine`` are also the keys of the ``--json`` output.
+"""
 
 from collections.abc import Iterator
 from enum import StrEnum, unique
@@ -10,17 +14,17 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.untrusted_text import visible
-from quorumseal_addons.inspect.contents.inventory import USUAL_FILE_MODE
+from quorumseal_addons.inspect.contents.inventory import DEFAULT_FILE_MODE
 
 MAX_LINE_CHARS: Final = 1_000
-"""A longer line is minified, or made to hide something."""
-CAVEAT: Final = "From the packages themselves. No program judged what the code does."
-_ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no line end⟩"}
+"""Longer lines are truncated in the diff. Such a line is usually minified or intended to hide something."""
+CAVEAT: Final = "This diff shows the packaged files. Quorumseal does not assess whether the code is safe."
+_ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no newline⟩"}
 
 
 @unique
 class ChangeKind(StrEnum):
-    """What became of a file."""
+    """Whether a file was added, changed, or removed."""
 
     NEW = "new"
     CHANGED = "changed"
@@ -28,20 +32,20 @@ class ChangeKind(StrEnum):
 
 
 class DiffLine(Frozen, kw_only=False):
-    """One line of a file, with its end."""
+    """One line of a diff. Its text includes the line ending."""
 
     sign: str
-    """``+``, ``-``, or a space for a line that stays."""
+    """``+`` for an added line, ``-`` for a removed line, or a space for an unchanged line."""
     number: int
-    """In the new file; of a line that goes, that of the next."""
+    """The line number in the new file. A removed line has the number of the line that takes its position."""
     text: str
     too_long: int = 0
-    """The length of a line of which this is only the beginning."""
+    """The original length of the line if ``text`` was truncated, and otherwise 0."""
     warnings: tuple[Finding, ...] = ()
 
 
 class ChangedFile(Frozen):
-    """A file that was added or removed, or whose contents or mode changed.  A directory's name ends in ``/``."""
+    """A file that was added or removed, or whose contents or mode changed. Directory names end in ``/``."""
 
     name: str
     change: ChangeKind
@@ -52,19 +56,20 @@ class ChangedFile(Frozen):
     """False for a directory, a removed file, and a file of which only the mode changed."""
     hunks: tuple[tuple[DiffLine, ...], ...] = ()
     unread: str | None = None
-    """Why it, or a part of it, was not looked into."""
+    """The reason why some or all of the file's contents are not shown."""
     is_whole: bool = False
-    """Whether it is shown as if it were new, for want of its earlier text."""
+    """Whether the entire file is shown as added because its previous contents are unavailable."""
     lacks_source: bool = False
-    """Whether a repository was named, and does not have these bytes."""
+    """Whether a source repository was specified and contains no file with these contents."""
     warnings: tuple[Finding, ...] = ()
-    """Those that name it, or point to one of its lines."""
+    """The warnings that refer to this file or to one of its lines."""
 
     @property
     def mark(self) -> Severity:
-        calmest = Severity.UNKNOWN if self.unread else Severity.FACT
+        """The highest severity of the file's warnings, and at least ``UNKNOWN`` if it was not inspected."""
+        minimum = Severity.UNKNOWN if self.unread else Severity.FACT
         return min(
-            [calmest, *(finding.mark for finding in self.warnings)], key=lambda severity: severity.rank
+            [minimum, *(finding.mark for finding in self.warnings)], key=lambda severity: severity.rank
         )
 
     @property
@@ -72,11 +77,12 @@ class ChangedFile(Frozen):
         return (line for hunk in self.hunks for line in hunk)
 
     def count(self, sign: str) -> int:
+        """Return the number of added (``+``) or removed (``-``) lines."""
         return sum(line.sign == sign for line in self.lines)
 
     @property
     def summary(self) -> str:
-        """``new, +9``, ``+3 -2``, or ``mode changed``."""
+        """A short description of the change, such as ``new, +9``, ``+3 -2``, or ``mode changed``."""
         counts = " ".join(f"{sign}{count:,}" for sign in "+-" if (count := self.count(sign)))
         is_implied = self.change is ChangeKind.CHANGED and (counts or not self.has_new_contents)
         mode = "" if self.old_mode is None else "mode changed"
@@ -84,7 +90,7 @@ class ChangedFile(Frozen):
 
     @property
     def remarks(self) -> Iterator[tuple[Severity, str]]:
-        """What stands between its name and its lines."""
+        """The notes that are displayed between the file's name and its lines, each with a severity."""
         in_lines = {finding for line in self.lines for finding in line.warnings}
         yield from ((finding.mark, finding.says) for finding in self.warnings if finding not in in_lines)
         if self.old_mode is not None:
@@ -92,18 +98,18 @@ class ChangedFile(Frozen):
                 Severity.FACT,
                 visible(f"Mode changed from {self.old_mode or 'none'} to {self.mode or 'none'}"),
             )
-        elif self.change is ChangeKind.NEW and self.mode not in ("", USUAL_FILE_MODE):
+        elif self.change is ChangeKind.NEW and self.mode not in ("", DEFAULT_FILE_MODE):
             yield Severity.FACT, visible(f"Mode {self.mode}")
         if self.unread:
-            yield Severity.UNKNOWN, f"Not looked into: {self.unread}"
+            yield Severity.UNKNOWN, f"Not inspected: {self.unread}"
         if self.lacks_source:
-            yield Severity.FACT, "The repository does not have this"
+            yield Severity.FACT, "This version of the file is not in the source repository"
         if self.is_whole:
-            yield Severity.FACT, "Shown whole: its earlier text is not at hand"
+            yield Severity.FACT, "The entire file is shown because its previous contents are unavailable"
 
 
 class ReleaseDiff(Frozen):
-    """The files in the order in which they should be read."""
+    """The diff of a whole release, with its files in the order in which an approver should read them."""
 
     title: str
     findings: tuple[Finding, ...]
@@ -111,24 +117,25 @@ class ReleaseDiff(Frozen):
 
     @property
     def warnings(self) -> list[Finding]:
-        return sorted(
-            (each for each in self.findings if each.is_warning), key=lambda finding: finding.mark.rank
-        )
+        """The critical findings and warnings, most severe first."""
+        return sorted((item for item in self.findings if item.is_warning), key=lambda item: item.mark.rank)
 
     @property
     def mark(self) -> Severity:
-        """Never a calm one."""
+        """The highest severity, or ``UNKNOWN`` without warnings, because a diff cannot prove code safe."""
         return self.warnings[0].mark if self.warnings else Severity.UNKNOWN
 
     @property
     def summary(self) -> str:
-        added, gone = (sum(file.count(sign) for file in self.files) for sign in "+-")
+        """The numbers of changed files, added and removed lines, and files that were not inspected."""
+        added, removed = (sum(file.count(sign) for file in self.files) for sign in "+-")
         unread = sum(file.unread is not None for file in self.files)
-        counts = f"{count_text(len(self.files), 'file')}, +{added:,} -{gone:,} lines"
-        return f"{counts}; {unread:,} not looked into" if unread else counts
+        counts = f"{count_text(len(self.files), 'file')}, +{added:,} -{removed:,} lines"
+        return f"{counts}; {unread:,} not inspected" if unread else counts
 
 
 def line_text(line: DiffLine) -> str:
-    end, sign = next(each for each in _ENDS.items() if line.text.endswith(each[0]))
+    """Return a line for display, with invisible characters escaped and any unusual line ending marked."""
+    end, sign = next((end, sign) for end, sign in _ENDS.items() if line.text.endswith(end))
     text = line.text.removesuffix(end).expandtabs(4)
     return visible(text, limit=len(text)) + (f"⟨… {line.too_long:,} characters⟩" if line.too_long else sign)

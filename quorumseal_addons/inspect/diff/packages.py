@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the files in which packages differ, and reads them again for their texts."""
+"""Builds the diff between two packages.
+
+The inventories show which files differ. Each package is then read a second time, in the sandbox, to get the
+contents of those files. The size of a diff is limited, and an attacker could try to push a change beyond the
+limits. A file that is left out is therefore always listed or counted.
+"""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -10,7 +15,7 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.record.findings import Finding
 from quorumseal.terminal.formatting import size_text
 from quorumseal_addons.inspect.contents.inventory import (
-    USUAL_DIRECTORY_MODE,
+    DEFAULT_DIRECTORY_MODE,
     ContainedFile,
     Inventory,
     has_contents,
@@ -24,8 +29,8 @@ from quorumseal_addons.inspect.contents.source_files import SourceFiles
 from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
 from quorumseal_addons.inspect.diff.model import MAX_LINE_CHARS, ChangedFile, ChangeKind, ReleaseDiff
 from quorumseal_addons.inspect.diff.warning_locations import HIDDEN_CHARACTERS, WarningLocations
-from quorumseal_addons.inspect.findings import alarm, place_finding, warning
-from quorumseal_addons.inspect.formats.install_metadata import decides_what_runs
+from quorumseal_addons.inspect.findings import critical, label_finding, warning
+from quorumseal_addons.inspect.formats.install_metadata import is_install_metadata
 from quorumseal_addons.inspect.formats.source_code import is_code, is_test
 from quorumseal_addons.inspect.installers.containers import list_all_settings
 from quorumseal_addons.inspect.sandbox import list_sandbox_findings
@@ -33,35 +38,37 @@ from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 MAX_FILES: Final = 5_000
 MAX_FILE_BYTES: Final = 2 << 20
 MAX_READ_BYTES: Final = 8 << 20
-"""Of one package."""
+"""The most file contents that are read from one package."""
 MAX_SHOWN_CHARS: Final = 4 << 20
-"""Of all together.  A line counts as if it had some more:"""
-_CHARS_OF_A_LINE: Final = 30
+"""The size limit of the whole diff."""
+_LINE_OVERHEAD_CHARS: Final = 30
+"""What each line costs against ``MAX_SHOWN_CHARS`` in addition to its text."""
 _NAME_END_CHARS: Final = 120
 _SETTINGS_NAME: Final = "/image-settings"
 """The name under which an image's settings are shown. The name of a real file never starts with a slash."""
-_NOW_UNREAD: Final = warning("now-unread", "Code that people could read has changed, and not all is shown")
-_FULL: Final = warning("diff-full", "The diff has no room for these files. Unpack the release and read them")
-_UNREADABLE: Final = alarm(
+_NOW_UNREAD: Final = warning("now-unread", "Previously readable code has changed and cannot be shown in full")
+_FULL: Final = warning("diff-full", "These files do not fit in the diff. Unpack the release to review them")
+_UNREADABLE: Final = critical(
     "diff-unreadable", "These files could not be read for the diff. Try again, or reject the release"
 )
 
 
 class Package(Frozen):
-    """An artifact, and what is inside."""
+    """An artifact and its inventory."""
 
     name: str
     inventory: Inventory
     path: str | None
-    """None if only its inventory is remembered."""
+    """The location of the artifact, or None if only its cached inventory is available."""
 
     @classmethod
     def open(cls, path: str, name: str, source: SourceFiles | None, until: float) -> "Package":
+        """Read the inventory of the artifact at ``path``, with Git blob IDs if ``source`` is given."""
         inventory = read_inventory(path, name, until=until, with_git_digests=source is not None)
         return cls(name=name, inventory=inventory, path=path)
 
     def select(self, names: Iterable[str]) -> dict[str, ContainedFile]:
-        """Return the files for whose contents there is room, the first ones first."""
+        """Return the named files that are not binaries and fit in the size limits. Earlier names go first."""
         files, wanted, room = self.inventory.files, dict[str, ContainedFile](), MAX_READ_BYTES
         for name, file in ((name, files[name]) for name in names if name in files):
             if not _is_program(name, file) and file.size <= min(room, MAX_FILE_BYTES):
@@ -78,7 +85,7 @@ class Package(Frozen):
 
 
 class DiffBuilder:
-    """Collects the change of a release, artifact by artifact."""
+    """Builds the diff of a release. Call ``add`` for each artifact, and then call ``finish``."""
 
     def __init__(self, source: SourceFiles | None, *, until: float) -> None:
         self.findings = list[Finding]()
@@ -87,15 +94,15 @@ class DiffBuilder:
         self._room, self._left_out = MAX_SHOWN_CHARS, 0
 
     def add(self, old: Package | None, new: Package, *, place: str | None = None) -> None:
-        """Add two packages; ``place`` tells them from others."""
+        """Add the diff between two versions of a package. ``place`` labels it if the release has several."""
         before = old.inventory if old else None
         findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
-        self.findings += [place_finding(finding, place) if place else finding for finding in findings]
+        self.findings += [label_finding(finding, place) if place else finding for finding in findings]
         earlier = before.files if before else {}
         files = [*self._list_files(earlier, new.inventory.files), *_list_directories(before, new.inventory)]
-        places = WarningLocations(findings, [file.name for file in files])
-        self._add_settings(before, new.inventory, places, place)
-        files = [replace(file, warnings=tuple(dict.fromkeys(places.naming(file.name)))) for file in files]
+        locations = WarningLocations(findings, [file.name for file in files])
+        self._add_settings(before, new.inventory, locations, place)
+        files = [replace(file, warnings=tuple(dict.fromkeys(locations.naming(file.name)))) for file in files]
         files.sort(key=_order)
         room = max(MAX_FILES - len(self._files), 0)
         self._left_out += len(files[room:])
@@ -109,32 +116,32 @@ class DiffBuilder:
             was, old_text = earlier.get(file.name), old_texts.get(file.name)
             name = _shorten(f"{place}: {file.name}" if place else file.name)
             if file.name in wanted and file.name not in new_texts:
-                file = replace(file, unread="it could not be read", warnings=(*file.warnings, _UNREADABLE))
+                file = replace(file, unread="reading failed", warnings=(*file.warnings, _UNREADABLE))
             elif file.has_new_contents:
                 now = new.inventory.files[file.name]
-                file = self._fill(file, old_text, new_texts.get(file.name), was, now, places)
+                file = self._fill(file, old_text, new_texts.get(file.name), was, now, locations)
             if file.unread and was and _is_readable_code(file.name, was, old_text):
                 file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
             self._files.append(replace(file, name=name))
 
     def _add_settings(
-        self, old: Inventory | None, new: Inventory, places: WarningLocations, place: str | None
+        self, old: Inventory | None, new: Inventory, locations: WarningLocations, place: str | None
     ) -> None:
         """Show the change in an image's settings as if they were a file."""
         before, now = _write_settings(old) if old else b"", _write_settings(new)
         if before != now and not new.incomplete:
             name = f"{place}: {_SETTINGS_NAME}" if place else _SETTINGS_NAME
             file = ChangedFile(name=name, change=ChangeKind.CHANGED if before else ChangeKind.NEW)
-            file = self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
+            file = self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), locations)
             # A huge label or a long value must not hide a change without a warning.
             self._files.append(replace(file, warnings=(*file.warnings, _FULL)) if file.unread else file)
 
     def finish(self, title: str) -> ReleaseDiff:
+        """Return the complete diff, including warnings about everything that could not be shown."""
         findings = [*self.findings, *list_sandbox_findings()]
         if self._left_out:
-            findings.append(
-                warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
-            )
+            says = f"{self._left_out:,} more changed files are not shown"
+            findings.append(warning("too-many-files", says))
         for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD, _FULL, _UNREADABLE):
             names = tuple(file.name for file in self._files if finding in file.warnings)
             findings += [replace(finding, quotes=names)] if names else []
@@ -166,29 +173,32 @@ class DiffBuilder:
         new: bytes | None,
         was: ContainedFile | None,
         now: ContainedFile,
-        places: WarningLocations,
+        locations: WarningLocations,
     ) -> ChangedFile:
-        """Return a file with its lines, or why it has none.  A text is None if it was not read."""
+        """Return ``file`` with its hunks, or with the reason why it has none.
+
+        ``old`` and ``new`` are the contents of the two versions, or None for a version that was not read.
+        """
         size = size_text(now.size) + (f" (was {size_text(was.size)})" if was else "")
         if _is_program(file.name, now) if new is None else _is_binary(file.name, new):
             return replace(file, unread=f"binary, {size}")
         if now.size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
             return replace(file, unread=f"too large, {size}")
-        no_room = replace(file, unread=f"there is no room for more, {size}", warnings=(*file.warnings, _FULL))
+        no_room = replace(file, unread=f"the diff is full, {size}", warnings=(*file.warnings, _FULL))
         if new is None or self._room <= 0:
             return no_room
         if old is not None and (_is_binary(file.name, old) or old.count(b"\n") > MAX_LINES):
             old = None
         hunks = compare_texts(old or b"", new, until=self._until)
-        cost = sum(len(ascii(line.text)) + _CHARS_OF_A_LINE for hunk in hunks for line in hunk)
+        cost = sum(len(ascii(line.text)) + _LINE_OVERHEAD_CHARS for hunk in hunks for line in hunk)
         if cost > self._room:
             return no_room
         self._room -= cost
-        file = replace(file, hunks=tuple(tuple(map(places.point_to, hunk)) for hunk in hunks))
+        file = replace(file, hunks=tuple(tuple(map(locations.annotate_line, hunk)) for hunk in hunks))
         is_minified = any(line.too_long and line.sign == "+" for line in file.lines)
         return replace(
             file,
-            unread="lines that are minified, or too long to read" if is_minified else None,
+            unread="some lines are minified or too long to read" if is_minified else None,
             is_whole=old is None and file.change is ChangeKind.CHANGED,
             warnings=tuple(
                 dict.fromkeys(
@@ -199,11 +209,11 @@ class DiffBuilder:
 
 
 def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float) -> ReleaseDiff:
-    """Return the change between two files; of one alone, everything is new."""
+    """Return the diff between an old and a new artifact. With only one path, all contents count as new."""
     *before, new = packages = [Package.open(path, Path(path).name, source, until) for path in paths]
-    reader = DiffBuilder(source, until=until)
-    reader.add(before[0] if before else None, new)
-    return reader.finish(" to ".join(package.name for package in packages))
+    builder = DiffBuilder(source, until=until)
+    builder.add(before[0] if before else None, new)
+    return builder.finish(" to ".join(package.name for package in packages))
 
 
 def _write_settings(inventory: Inventory) -> bytes:
@@ -214,7 +224,7 @@ def _write_settings(inventory: Inventory) -> bytes:
 
 
 def _shorten(name: str) -> str:
-    """Spelt out, thousands of the longest names would take minutes."""
+    """Abbreviate a very long file name. Rendering thousands of such names in full would take minutes."""
     return name if len(name) <= 2 * _NAME_END_CHARS else f"{name[:_NAME_END_CHARS]}…{name[-_NAME_END_CHARS:]}"
 
 
@@ -242,12 +252,12 @@ def _list_directories(old: Inventory | None, new: Inventory) -> Iterator[Changed
 def _find_directory_modes(inventory: Inventory, names: Iterable[str]) -> dict[str, str]:
     """Return the mode of each of these directories that the inventory lists or implies."""
     entries = sorted([*inventory.files, *inventory.directories])
-    implied = {name: USUAL_DIRECTORY_MODE for name in names if has_contents(name, entries)}
-    return implied | {name: mode or USUAL_DIRECTORY_MODE for name, mode in inventory.directories.items()}
+    implied = {name: DEFAULT_DIRECTORY_MODE for name in names if has_contents(name, entries)}
+    return implied | {name: mode or DEFAULT_DIRECTORY_MODE for name, mode in inventory.directories.items()}
 
 
 def _is_binary(name: str, content: bytes) -> bool:
-    """A zero in a comment must not hide code."""
+    """Return whether a file is binary. Code never is, so that a NUL byte in a comment cannot hide it."""
     return b"\0" in content and not is_code(name) and not content.startswith(b"#!")
 
 
@@ -256,8 +266,11 @@ def _is_program(name: str, file: ContainedFile) -> bool:
 
 
 def _is_readable_code(name: str, file: ContainedFile, content: bytes | None) -> bool:
-    """Without the contents, the inventory decides: an attacker can use up the room for them."""
-    if not (is_code(name) or decides_what_runs(name, in_system=False)):
+    """Return whether a file is code that a person could read.
+
+    If ``content`` is None, the inventory decides, because an attacker can exhaust the limit on contents.
+    """
+    if not (is_code(name) or is_install_metadata(name, in_system=False)):
         return False
     if content is None:
         return file.size <= MAX_FILE_BYTES and not file.longest_line and not _is_program(name, file)
@@ -265,11 +278,15 @@ def _is_readable_code(name: str, file: ContainedFile, content: bytes | None) -> 
 
 
 def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:
-    """What the repository lacks, then the worst; what decides what runs, code, the rest, and what is gone."""
+    """Return the sort key that puts the files that most need a review first.
+
+    Files that are not in the source repository come first, and files are then ordered by severity. Within one
+    severity, the order is installation metadata, code, other files, removed files, and changes of mode.
+    """
     kinds = (
         not file.has_new_contents,
         file.change is not ChangeKind.REMOVED,
-        not decides_what_runs(file.name, in_system=False),
+        not is_install_metadata(file.name, in_system=False),
         is_test(file.name) or not is_code(file.name),
     )
     return not file.lacks_source, file.mark.rank, kinds, file.name

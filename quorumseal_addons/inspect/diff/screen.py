@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A change at the terminal.  Each line of a file has a fence, which its text cannot contain."""
+"""Renders a diff for the terminal.
+
+Every line from a file is printed after a vertical bar, and that character is escaped within the line itself.
+A malicious file therefore cannot imitate Quorumseal's own output.
+"""
 
 import json
 from io import StringIO
@@ -13,12 +17,13 @@ from quorumseal.terminal.untrusted_text import as_name, visible
 from quorumseal_addons.inspect.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
-_FENCE, _GOES_ON = " │ ", " ┆ "
-_TINTS: Final = {"+": "94", "-": "2"}
-"""Green is for what was proved."""
+_GUTTER, _CONTINUATION = " │ ", " ┆ "
+_COLORS: Final = {"+": "94", "-": "2"}
+"""Added lines are blue instead of the usual green, because green is reserved for verified facts."""
 
 
 def draw_change(change: ReleaseDiff, style: OutputStyle) -> str:
+    """Return the terminal output for a diff: a summary, the warnings, and then each file."""
     text = StringIO()
     screen = Screen(text, style)
     screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
@@ -46,13 +51,14 @@ def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
 
 
 def _draw_line(line: DiffLine, style: OutputStyle) -> str:
-    """A long line goes on below, with all its spaces: nothing can be pushed out of sight."""
-    parts = break_word(line_text(line), style.width - len(line.sign + _FENCE))
-    rows = (line.sign + (_GOES_ON if number else _FENCE) + part for number, part in enumerate(parts))
-    return "".join(style.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
+    """Render one line. A long line wraps and keeps its spaces, so padding cannot push code out of view."""
+    parts = break_word(line_text(line), style.width - len(line.sign + _GUTTER))
+    rows = (line.sign + (_CONTINUATION if number else _GUTTER) + part for number, part in enumerate(parts))
+    return "".join(style.tint(row, _COLORS.get(line.sign)) + "\n" for row in rows)
 
 
-def draw_in_form(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> str:
+def render_diff(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> str:
+    """Render a diff as terminal output, an HTML page, or JSON."""
     if form is DiffFormat.PAGE:
         from quorumseal_addons.inspect.diff.html import draw_page
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where a warning points: to the files that its quotes name, and to new lines with all words of a quote."""
+"""Attaches warnings to the files and lines of a diff that probably caused them.
+
+A warning is attached to each file that its quotes name, and to each added line that contains all the words
+of one of its quotes.
+"""
 
 import re
 from collections import defaultdict
@@ -13,14 +17,14 @@ from quorumseal_addons.inspect.findings import warning
 from quorumseal_addons.inspect.formats.installed_names import is_misleading
 from quorumseal_addons.inspect.formats.source_code import find_abilities
 
-HIDDEN_CHARACTERS: Final = warning("hidden-characters", "A new line has characters that no screen shows")
+HIDDEN_CHARACTERS: Final = warning("hidden-characters", "An added line contains invisible characters")
 _WORD: Final = re.compile(r"\w+")
-_MAX_SOUGHT_QUOTES: Final = 20
-"""Of each warning.  It is only a help: all warnings stand above the files, too."""
+_MAX_INDEXED_QUOTES: Final = 20
+"""The limit for each warning. It hides nothing, because all warnings are also listed above the files."""
 
 
 class WarningLocations:
-    """The warnings about one artifact, without their quotes."""
+    """An index of one artifact's warnings by file name and by quoted words. Results omit the quotes."""
 
     def __init__(self, findings: Iterable[Finding], names: Iterable[str]) -> None:
         self._by_name = {name: list[Finding]() for name in names}
@@ -32,21 +36,22 @@ class WarningLocations:
                 parts = {
                     quote,
                     quote.partition(": ")[0],
-                    *(each.removeprefix("./") for each in quote.split()),
+                    *(word.removeprefix("./") for word in quote.split()),
                 }
                 for name in parts & self._by_name.keys():
                     self._by_name[name].append(bare)
                 words = set(_WORD.findall(quote.lower()))
                 if finding.code == "new-ability":
                     self._by_ability[quote] = bare
-                elif words and number < _MAX_SOUGHT_QUOTES and quote not in self._by_name:
+                elif words and number < _MAX_INDEXED_QUOTES and quote not in self._by_name:
                     self._by_word[max(sorted(words), key=len)].append((words, bare))
 
     def naming(self, name: str) -> list[Finding]:
+        """Return the warnings whose quotes mention the file ``name``."""
         return self._by_name[name]
 
-    def point_to(self, line: DiffLine) -> DiffLine:
-        """Return a line with its warnings."""
+    def annotate_line(self, line: DiffLine) -> DiffLine:
+        """Return ``line`` with the warnings that apply to it. Only added lines get warnings."""
         if line.sign != "+":
             return line
         words = set(_WORD.findall(line.text.lower())) if self._by_word else set()

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The child process that an agent asks: a ``DiffParams`` on its input, the drawn change on its output."""
+"""The entry point of the child process that renders a diff during a review.
+
+The process reads ``DiffParams`` as JSON from standard input, and writes the rendered diff to standard output.
+"""
 
 import json
 import sys
@@ -15,42 +18,48 @@ from quorumseal_addons.inspect.contents.release import match_artifacts
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, read_source_files
 from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
-from quorumseal_addons.inspect.diff.screen import draw_in_form
+from quorumseal_addons.inspect.diff.screen import render_diff
 from quorumseal_addons.inspect.findings import warning
 
 
 def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: float) -> ReleaseDiff:
-    reader, memory = DiffBuilder(source, until=until), InventoryCache(inputs.memory)
+    """Return the diff between a release and its baseline, with a warning for each unavailable artifact."""
+    builder, cache = DiffBuilder(source, until=until), InventoryCache(inputs.memory)
     pairs = match_artifacts(inputs)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name
         if file.path:
             return Package.open(file.path, name, source, until)
-        remembered = memory.find(file.key)
-        return Package(name=name, inventory=remembered, path=None) if remembered else None
+        cached = cache.find(file.key)
+        return Package(name=name, inventory=cached, path=None) if cached else None
 
     for artifact in inputs.artifacts:
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
-            says = "The release before is not on this machine: put it beside the new one to see what changed"
-            reader.findings.append(warning("baseline-missing", says, [earlier.name]))
+            says = (
+                "Previous release not found. To see the changes, put it in the same directory as the new one"
+            )
+            builder.findings.append(warning("baseline-missing", says, [earlier.name]))
         if artifact.path and (new := open_package(artifact)):
             place = artifact.name if len(inputs.artifacts) > 1 else None
-            reader.add(open_package(earlier) if earlier else None, new, place=place)
+            builder.add(open_package(earlier) if earlier else None, new, place=place)
         else:
-            why = "an image in a registry" if artifact.uri else "not on this machine with the requested bytes"
-            reader.findings.append(warning("not-shown", f"Not looked into: {why}", [artifact.name]))
+            reason = "the image is in a registry" if artifact.uri else "no local file matches the request"
+            builder.findings.append(
+                warning("not-shown", f"Not included in the diff: {reason}", [artifact.name])
+            )
     since = f"{inputs.baseline.version} to " if inputs.baseline else ""
-    return reader.finish(f"{inputs.product} {since}{inputs.version}")
+    return builder.finish(f"{inputs.product} {since}{inputs.version}")
 
 
 def main() -> None:
+    """Render one diff and exit."""
     params = DiffParams.read(FieldReader(json.load(sys.stdin.buffer)))
     source = read_source_files(params.source) if params.source else None
     change = read_release(params.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
     sys.stdout.buffer.write(
-        draw_in_form(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
+        render_diff(change, params.form, OutputStyle(width=params.width, color=params.color)).encode()
     )
 
 

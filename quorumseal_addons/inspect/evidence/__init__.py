@@ -1,7 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a requester attaches.  All is the requester's word, but for provenance whose signature was verified.
+"""Evaluates the evidence that a requester attaches to a request, such as test reports and scan results.
 
-``files`` makes a ``report`` of each: by ``junit``, or of a JSON ``document`` in one of the ``forms``:
-``scans``, ``package_lists``, ``openvex``, and ``attestations`` with their ``provenance``.
-The ``judgement`` has the findings about ``claims`` and about ``builds``, and the ``checks`` that follow.
+Anyone can write a report, so evidence is treated as the requester's unverified claim. The only exception is
+build provenance whose signature has been verified.
+
+``evaluation`` is the entry point. In a sandboxed process, ``files`` turns each file into an
+``EvidenceReport`` (see ``report``). XML is parsed by ``junit``. JSON is parsed by ``json_reader``, unwrapped
+by ``attestations`` if it is an in-toto statement, and passed by ``format_detection`` to
+``vulnerability_scans``, ``sbom``, or ``openvex``. ``checks`` decides from the reports whether the ``tests``
+and ``vulnerabilities`` checks pass, and ``report_findings`` turns the results into findings.
+
+Signatures are verified outside the sandbox. ``provenance`` verifies a Sigstore attestation, and
+``provenance_coverage`` requires a verified build for every artifact of the release.
 """

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads in-toto statements: alone, in an envelope, or in sigstore's bundle.  It verifies no signature."""
+"""Parses in-toto statements, whether they are bare, in a DSSE envelope, or in a Sigstore bundle.
+
+This module does not verify signatures. The ``provenance`` module does.
+"""
 
 from base64 import b64decode
 from collections.abc import Iterable
@@ -22,24 +25,27 @@ _STATEMENT_TYPE: Final = "application/vnd.in-toto+json"
 
 
 def list_attestations(document: JsonNode) -> Iterable[JsonNode]:
-    """Return the bundles in an answer of GitHub's or npm's registry, or the document itself."""
+    """Return the Sigstore bundles in a response from GitHub or npm, or else the document itself."""
     if "attestations" not in document:
         return [document]
     return [node.part("bundle") for node in document.parts("attestations")]
 
 
 def read_attestation(document: JsonNode) -> EvidenceReport:
-    """Return what a document says, signed or not.  Its subjects go before what it has inside."""
+    """Return the report in a JSON document, which may or may not be an attestation.
+
+    If a statement has subjects, they take precedence over any digests in the report that it wraps.
+    """
     if "messageSignature" in document:
         return EvidenceReport(
-            topic=EvidenceKind.PROVENANCE, text="a signature of one file, not verified", is_signed=True
+            topic=EvidenceKind.PROVENANCE, text="an unverified signature of a file", is_signed=True
         )
     envelope = document.part("dsseEnvelope") if "dsseEnvelope" in document else document
     if envelope.begins("payloadType", _STATEMENT_TYPE):
         try:
             (statement,) = read_documents(b64decode(envelope.text("payload"), validate=True))
         except ValueError:
-            raise UnreadableEvidenceError("what is signed is not one statement in base64") from None
+            raise UnreadableEvidenceError("the signed payload is not one base64-encoded statement") from None
         return replace(_read_statement(JsonNode(statement)), is_signed=True)
     return _read_statement(document) if document.begins("_type", _STATEMENT) else read_form(document)
 
@@ -55,7 +61,7 @@ def _read_statement(statement: JsonNode) -> EvidenceReport:
     elif kind.startswith("https://slsa.dev/verification_summary/"):
         report = _read_summary(predicate)
     else:
-        scanned = predicate.part("scanner")  # cosign's own form wraps the scanner's
+        scanned = predicate.part("scanner")  # cosign wraps the scanner's report in a format of its own.
         report = read_form(scanned.part("result") if "result" in scanned else predicate)
     subjects = [_read_subject(subject.part("digest")) for subject in statement.parts("subject")]
     return replace(report, about=frozenset[str]().union(*subjects) or report.about)
@@ -83,12 +89,12 @@ def _read_old_provenance(predicate: JsonNode) -> EvidenceReport:
 
 def _report_provenance(repository: str, ref: str, commit: str) -> EvidenceReport:
     repository = repository.removeprefix("https://") or "an unnamed repository"
-    text = f"it says: built from {repository} at {describe_ref(ref)}" + (f" ({commit[:8]})" if commit else "")
+    text = f"claims a build from {repository} at {describe_ref(ref)}" + (f" ({commit[:8]})" if commit else "")
     return EvidenceReport(topic=EvidenceKind.PROVENANCE, text=text)
 
 
 def describe_ref(ref: str) -> str:
-    """Say whether it is a tag or a branch: a branch can have the name of a release's tag."""
+    """Describe a Git ref as a tag or a branch, because a branch can be named like a release tag."""
     for beginning, kind in (("refs/tags/", "tag"), ("refs/heads/", "branch")):
         if ref.startswith(beginning):
             return f"{kind} {ref.removeprefix(beginning)}"
@@ -104,7 +110,7 @@ def _read_test_result(predicate: JsonNode) -> EvidenceReport:
         f", {warned} with a warning" if warned else ""
     )
     if result != "PASSED":
-        text += f"; its result is {quoted(result) if result else 'missing'}"
+        text += f"; the overall result is {quoted(result) if result else 'missing'}"
     return EvidenceReport(
         topic=EvidenceKind.TESTS,
         text=text,
@@ -118,6 +124,6 @@ def _read_summary(predicate: JsonNode) -> EvidenceReport:
     result, verifier = predicate.text("verificationResult"), predicate.part("verifier").text("id")
     return EvidenceReport(
         topic=EvidenceKind.SUMMARY,
-        text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} says {quoted(result)}",
+        text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} reports {quoted(result)}",
         passed=result == "PASSED",
     )

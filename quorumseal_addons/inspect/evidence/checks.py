@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checks whose outcome a signer's agent finds in the evidence; no signer can just state them.
+"""Decides from the evidence whether the ``tests`` and ``vulnerabilities`` checks pass.
 
-A check passes only if each artifact has a report that says so, is fresh, and lists something.  The worst
-report counts.  A file that is withheld, or that cannot be read, leaves each check unknown: it could
-be the one that fails.
+A signer's agent computes these outcomes, so a signer cannot merely declare that the checks passed. A check
+passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan must also
+be recent. If there are several reports, the worst outcome applies. A file that is withheld or unreadable
+prevents both checks from passing, because it could be the report that fails.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -28,15 +29,15 @@ _MAX_DETAILS: Final = 20
 _MAX_TEXTS: Final = 3
 
 Artifacts = Mapping[str, frozenset[str]]
-"""Each artifact's name, and the digests by which reports may name it: SHA-256, and for npm SHA-512."""
+"""Maps each artifact's name to the digests by which a report may identify it: SHA-256, or SHA-512 for npm."""
 
 
 class CheckOutcome(StrEnum):
-    """The worst first."""
+    """The possible outcomes of a check, from worst to best."""
 
     FAIL = "fail"
     UNKNOWN = "unknown"
-    PASS = "pass"  # noqa: S105 - no password
+    PASS = "pass"  # noqa: S105 - This is not a password.
 
 
 class CheckResult(Frozen):
@@ -44,115 +45,124 @@ class CheckResult(Frozen):
 
     outcome: CheckOutcome
     text: str
-    """What was found, in one line.  It quotes evidence, as the details do: draw both as foreign text."""
+    """A one-line summary. Like ``details``, it quotes the evidence and must be shown as untrusted text."""
     details: tuple[str, ...] = ()
-    """For instance the names of failed tests, and who excuses which vulnerability."""
+    """Additional lines, such as the names of failed tests or the VEX statements about a vulnerability."""
 
 
-def judge_check(
+def evaluate_check(
     name: str, evidence: Sequence[EvidenceFile], artifacts: Artifacts, *, requester: str, at: datetime
 ) -> CheckResult:
-    """Return the outcome of ``tests`` or ``vulnerabilities``."""
+    """Return the result of the check ``name``, which is ``tests`` or ``vulnerabilities``."""
     if name == "tests":
-        results = _judge_tests(evidence, artifacts, at)
+        results = _evaluate_tests(evidence, artifacts, at)
     else:
-        results = _judge_scans(evidence, artifacts, requester, at)
-    return _choose_worst([*results, *map(_leave_unknown, list_unread(evidence))])
+        results = _evaluate_scans(evidence, artifacts, requester, at)
+    return _choose_worst([*results, *map(_unknown_result, list_unread(evidence))])
 
 
 def count_tests(evidence: Sequence[EvidenceFile]) -> int:
-    """Return how many tests ran, in all reports together."""
+    """Return the total number of tests that ran, according to all test reports."""
     return sum(report.count for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS)
 
 
-def _judge_tests(evidence: Sequence[EvidenceFile], artifacts: Artifacts, at: datetime) -> list[CheckResult]:
+def _evaluate_tests(
+    evidence: Sequence[EvidenceFile], artifacts: Artifacts, at: datetime
+) -> list[CheckResult]:
     reports = [report for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS]
     if not reports:
-        return [_leave_unknown("missing: no test report")]
+        return [_unknown_result("no test report is attached")]
     results = []
     for report in reports:
-        result = _judge_report(report, artifacts)
-        if report.made_at and at - report.made_at > MAX_SCAN_AGE:  # old code may be as it was, but say so
+        result = _evaluate_report(report, artifacts)
+        # An old test report can still be valid if the code has not changed, so it only gets a date.
+        if report.made_at and at - report.made_at > MAX_SCAN_AGE:
             result = replace(result, text=f"{result.text}, on {report.made_at:%Y-%m-%d}")
         results.append(result)
-    return results + _name_uncovered(reports, artifacts)
+    return results + _list_uncovered(reports, artifacts)
 
 
-def _judge_scans(
+def _evaluate_scans(
     evidence: Sequence[EvidenceFile], artifacts: Artifacts, requester: str, at: datetime
 ) -> list[CheckResult]:
     reports = list_reports(evidence)
     scans = [report for report in reports if report.topic is EvidenceKind.VULNERABILITIES]
-    # A static analysis can't pass this check, since it doesn't look up packages.  But it can fail it.
+    # Static analysis cannot make this check pass, because it does not examine dependencies. A severe result
+    # from static analysis does make the check fail.
     findings = [report for report in reports if report.severe and report not in scans]
-    excuses = [excuse for report in reports for excuse in report.excuses]
-    here = frozenset[str]().union(*artifacts.values())
-    lists = [report for report in reports if report.topic is EvidenceKind.CONTENTS and report.count]
+    vex_claims = [vex_claim for report in reports for vex_claim in report.vex_claims]
+    digests = frozenset[str]().union(*artifacts.values())
+    sboms = [report for report in reports if report.topic is EvidenceKind.CONTENTS and report.count]
     results = []
     for report in scans + findings:
-        result = _judge_report(report, artifacts)
+        result = _evaluate_report(report, artifacts)
         if result.outcome is CheckOutcome.PASS:
-            # For an image of several platforms, a list names one of them; grype names it and the image.
+            # The SBOM of a multi-platform image names one platform. Grype names both it and the whole image.
             has_packages = any(
-                not evidence_report.about or evidence_report.about & (here | report.about)
-                for evidence_report in lists
+                not evidence_report.about or evidence_report.about & (digests | report.about)
+                for evidence_report in sboms
             )
-            outcome, doubt = _doubt_scan(report, at, has_packages=has_packages or report.count > 0)
-            result = replace(result, outcome=outcome, text=result.text + doubt)
-        results.append(replace(result, details=tuple(_describe_severe(report, excuses, requester))))
+            outcome, caveat = _assess_scan_quality(report, at, has_packages=has_packages or report.count > 0)
+            result = replace(result, outcome=outcome, text=result.text + caveat)
+        results.append(replace(result, details=tuple(_describe_severe(report, vex_claims, requester))))
     if not scans:
-        results.append(_leave_unknown("missing: no scan for vulnerabilities"))
-    return results + _name_uncovered(scans, artifacts)
+        results.append(_unknown_result("no vulnerability scan is attached"))
+    return results + _list_uncovered(scans, artifacts)
 
 
-def _judge_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
+def _evaluate_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
     is_ours = not report.about or any(report.about & digests for digests in artifacts.values())
     if not is_ours and OTHER_DIGEST in report.about:
         outcome = CheckOutcome.FAIL if outcome is CheckOutcome.FAIL else CheckOutcome.UNKNOWN
-        text = f"about a file that it names by no SHA-256 or SHA-512: {text}"
+        text = f"the report does not identify its subject by SHA-256 or SHA-512: {text}"
     elif not is_ours:
-        outcome, text = CheckOutcome.FAIL, f"about another file, not about this release: {text}"
+        outcome, text = CheckOutcome.FAIL, f"the report is about a file that is not in this release: {text}"
     return CheckResult(outcome=outcome, text=text, details=report.details)
 
 
-def _doubt_scan(report: EvidenceReport, at: datetime, *, has_packages: bool) -> tuple[CheckOutcome, str]:
-    """Return what is left of a pass, and why."""
+def _assess_scan_quality(
+    report: EvidenceReport, at: datetime, *, has_packages: bool
+) -> tuple[CheckOutcome, str]:
+    """Downgrade a passing scan that is undated, stale, or empty. Return the outcome and text to append."""
     if report.made_at is None or report.made_at > at + _MAX_CLOCK_DIFFERENCE:
-        return CheckOutcome.UNKNOWN, ", but it does not say how old its data is, as grype's own JSON does"
+        return CheckOutcome.UNKNOWN, ", but the scan has no valid database date (Grype's JSON format has one)"
     if at - report.made_at > MAX_SCAN_AGE:
-        return CheckOutcome.FAIL, f", but its data is from {report.made_at:%Y-%m-%d}: ask for a new scan"
+        return CheckOutcome.FAIL, f", but the database is from {report.made_at:%Y-%m-%d}. Ask for a new scan"
     if not has_packages:
-        return CheckOutcome.UNKNOWN, ", but nothing shows that it looked at a package: ask for a list of them"
+        return CheckOutcome.UNKNOWN, ", but nothing shows that any package was scanned. Ask for an SBOM"
     return CheckOutcome.PASS, ""
 
 
 def _describe_severe(
-    report: EvidenceReport, excuses: Sequence[Vulnerability], requester: str
+    report: EvidenceReport, vex_claims: Sequence[Vulnerability], requester: str
 ) -> Iterator[str]:
-    """Describe each severe vulnerability, and who excuses it.
+    """Describe each severe vulnerability, followed by any VEX statement that declares it harmless.
 
-    An excuse changes no outcome: the requester could write one for each scan that fails.  Signers who agree
-    approve a request that waives the check.
+    A VEX statement never changes the outcome, because the requester could write one for every failing scan.
+    Signers who agree with the statement can approve a request that waives the check.
     """
     for vulnerability in report.severe:
         yield vulnerability.text
-        for excuse in excuses:
-            if vulnerability.names & excuse.names:
-                yield f"{requester}'s file says: {excuse.text}"
+        for vex_claim in vex_claims:
+            if vulnerability.names & vex_claim.names:
+                yield f"according to {requester}'s evidence, {vex_claim.text}"
 
 
-def _name_uncovered(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
-    """Name artifacts without a report.  One that names no file is about all of them: the requester's word."""
+def _list_uncovered(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
+    """Return an unknown result for each artifact that no report covers.
+
+    A report that names no artifact is assumed to cover all of them, as the requester implicitly claims.
+    """
     about = frozenset[str]().union(*(report.about for report in reports))
     if not all(report.about for report in reports):
         return []
     uncovered = [artifact for artifact, digests in artifacts.items() if not about & digests]
-    return [_leave_unknown(f"missing: nothing about {artifact}") for artifact in uncovered]
+    return [_unknown_result(f"no report covers {artifact}") for artifact in uncovered]
 
 
-def _leave_unknown(text: str) -> CheckResult:
+def _unknown_result(text: str) -> CheckResult:
     return CheckResult(outcome=CheckOutcome.UNKNOWN, text=text)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All that a request's evidence says: its findings, and the checks that it passes or fails."""
+"""Evaluates all the evidence of a request, and returns the findings and the checks that passed."""
 
 import codecs
 import hashlib
@@ -13,18 +13,21 @@ from quorumseal.frozen import Frozen
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.findings import read_answer, warning, write_answer
-from quorumseal_addons.inspect.sandbox import run_confined
+from quorumseal_addons.inspect.sandbox import run_sandboxed
 
 PROVENANCE: Final = "provenance"
 CHECKS: Final = frozenset(ADD_ONS["inspect"].checks)
-"""Evidence decides these; signers state all others.  Each is also the code of the finding that it passed."""
+"""The checks that are decided by evidence. Signers confirm all other checks themselves.
+
+The name of each check is also the code of the finding that reports that it passed.
+"""
 MAX_MEMORY_BYTES: Final = 512 << 20
 _MAX_CPU_SECONDS: Final = 10
-_UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence takes too much time or memory")
+_UNREADABLE: Final = warning("evidence-unreadable", "Reading the evidence took too much time or memory")
 
 
 class EvidenceEvaluation(Frozen):
-    """What follows from the evidence."""
+    """What the evidence shows: findings, passed checks, and the dependencies that have install scripts."""
 
     findings: tuple[Finding, ...] = ()
     passed: frozenset[str] = frozenset()
@@ -32,35 +35,40 @@ class EvidenceEvaluation(Frozen):
 
     @property
     def failed(self) -> frozenset[str]:
+        """The evidence-based checks that did not pass, including those for which there is no evidence."""
         return CHECKS - self.passed
 
 
-def judge_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
+def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
+    """Parse the evidence in the sandbox, and then verify any signed provenance in this process.
+
+    The sandboxed process cannot make the provenance check pass. Only a verified signature can.
+    """
     earlier = inputs.baseline.evidence if inputs.baseline else ()
     if not (inputs.evidence or earlier or inputs.checks & CHECKS):
-        return EvidenceEvaluation()  # and no reader is loaded
+        return EvidenceEvaluation()  # Returning early avoids the cost of importing the parsers.
     files, artifacts = _load(inputs.evidence), {file.name: _find_digests(file) for file in inputs.artifacts}
     try:
-        findings, said = _read_claims(inputs, files, _load(earlier), artifacts, until)
+        findings, lists = _read_claims(inputs, files, _load(earlier), artifacts, until)
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
     passed = {finding.code for finding in findings if finding.mark is Severity.CLAIM} & (
         CHECKS - {PROVENANCE}
     )
-    if signed := [data for name in said.get("signed", ()) if (data := files.get(name))]:
-        from quorumseal_addons.inspect.evidence.provenance_coverage import judge_provenance
+    if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
+        from quorumseal_addons.inspect.evidence.provenance_coverage import evaluate_provenance
 
-        findings.append(judge_provenance(inputs, signed, artifacts, until=until))
+        findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
         if findings[-1].mark is Severity.PROVED and all(
             finding.code != _UNREADABLE.code for finding in findings
         ):
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
-        findings.append(warning("provenance-missing", "No signed provenance came with it"))
+        findings.append(warning("provenance-missing", "No signed build provenance is attached"))
     return EvidenceEvaluation(
         findings=tuple(findings),
         passed=frozenset(passed),
-        packages_with_scripts=frozenset(said.get("scripted", ())),
+        packages_with_scripts=frozenset(lists.get("scripted", ())),
     )
 
 
@@ -71,12 +79,13 @@ def _read_claims(
     artifacts: Mapping[str, frozenset[str]],
     until: float,
 ) -> tuple[list[Finding], dict[str, list[str]]]:
+    """Return the findings about the reports, and the names of signed files and of packages with scripts."""
     from quorumseal_addons.inspect.evidence.files import read_evidence
     from quorumseal_addons.inspect.evidence.report import EvidenceKind, list_reports
     from quorumseal_addons.inspect.evidence.report_findings import find_claims
 
     def read() -> bytes:
-        now, before = ([read_evidence(*each) for each in some.items()] for some in (files, earlier))
+        now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))
         return write_answer(
             find_claims(inputs, now, before, artifacts),
             signed={
@@ -88,10 +97,10 @@ def _read_claims(
             scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
         )
 
-    for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # a confined process could not load them
+    for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
         codecs.lookup(encoding)
     return read_answer(
-        run_confined(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
+        run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
     )
 
 
@@ -100,7 +109,7 @@ def _load(files: Sequence[LocalFile]) -> dict[str, bytes | None]:
 
 
 def _find_digests(artifact: LocalFile) -> frozenset[str]:
-    """Return the digests by which evidence may name an artifact: npm names its packages by SHA-512."""
+    """Return the digests by which evidence may identify an artifact. SHA-512 is included for npm."""
     digests = {f"sha256:{artifact.sha256}"}
     if artifact.path is not None:
         with Path(artifact.path).open("rb") as file:

@@ -1,61 +1,65 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Recognises a file of evidence, and reads it."""
+"""Detects the format of an evidence file and parses it into a report."""
 
 from itertools import islice
 from typing import Final
 
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.attestations import list_attestations, read_attestation
-from quorumseal_addons.inspect.evidence.format_detection import OTHER_FORM
+from quorumseal_addons.inspect.evidence.format_detection import UNSUPPORTED_REPORT
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from quorumseal_addons.inspect.evidence.junit import read_junit
 from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceKind, EvidenceReport
 
 MAX_REPORTS: Final = 64
-"""In one file of attestations."""
+"""The most reports that one file of attestations may contain."""
 MAX_NAMES: Final = 1000
 MAX_DETAILS: Final = 20
 _MAX_SPACE_CHARS: Final = 100
 
 
 def read_evidence(name: str, data: bytes | None) -> EvidenceFile:
-    """Return a file with its report, or with the reason why there is none."""
+    """Parse an evidence file, recording any error in the result. ``data`` is None if the file is missing."""
     if data is None:
-        return EvidenceFile(name=name, problem="it is erased or withheld")
+        return EvidenceFile(name=name, problem="the file was erased or withheld")
     try:
         return EvidenceFile(name=name, report=read_file(data))
-    except UnreadableEvidenceError as why:
-        return EvidenceFile(name=name, problem=str(why))
+    except UnreadableEvidenceError as error:
+        return EvidenceFile(name=name, problem=str(error))
     except MemoryError:
-        return EvidenceFile(name=name, problem="reading it takes too much memory")
-    except Exception as error:  # a reader that fails on a hostile file must not hide the others
-        return EvidenceFile(name=name, problem=f"it is damaged ({type(error).__name__})")
+        return EvidenceFile(name=name, problem="reading the file takes too much memory")
+    except Exception as error:  # A parser that crashes on one malicious file must not hide the other files.
+        return EvidenceFile(name=name, problem=f"the file is malformed ({type(error).__name__})")
 
 
 def read_file(data: bytes) -> EvidenceReport:
-    """Recognise a file by what is in it, never by its name."""
+    """Parse an evidence file in the format that its contents indicate. The file name is never used.
+
+    Raises:
+        UnreadableEvidenceError: The file is malformed, ambiguous, or exceeds a limit.
+    """
     beginning = data[:_MAX_SPACE_CHARS].removeprefix(b"\xef\xbb\xbf").lstrip()
-    if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # the last two begin UTF-16
+    if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # The last two are UTF-16 byte order marks.
         return _limit(read_junit(data))
     if not beginning.startswith(b"{"):
-        return OTHER_FORM
+        return UNSUPPORTED_REPORT
     attestations = (
         node for document in read_documents(data) for node in list_attestations(JsonNode(document))
     )
     reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
     if next(attestations, None) is not None:
-        raise UnreadableEvidenceError(f"it has more than {MAX_REPORTS} reports")
+        raise UnreadableEvidenceError(f"the file contains more than {MAX_REPORTS} reports")
     reports.sort(key=lambda report: report.topic is not EvidenceKind.PROVENANCE)
     return replace(reports[0], others=tuple(reports[1:]))
 
 
 def _limit(report: EvidenceReport) -> EvidenceReport:
-    """Shorten what is only shown, and refuse too much of what decides."""
+    """Truncate the lists that are only displayed, and reject a report whose other lists are too long."""
     if max(len(report.about), len(report.packages_with_scripts)) > MAX_NAMES:
-        raise UnreadableEvidenceError(f"it names more than {MAX_NAMES} files or packages")
+        raise UnreadableEvidenceError(f"the report names more than {MAX_NAMES} files or packages")
     return replace(
         report,
         details=report.details[:MAX_DETAILS],
         severe=report.severe[:MAX_DETAILS],
-        excuses=report.excuses[:MAX_NAMES],
+        vex_claims=report.vex_claims[:MAX_NAMES],
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The forms of JSON that this program reads, known by their content: names can deceive."""
+"""Detects the format of a JSON report from its contents, because file names can be misleading."""
 
 from collections.abc import Callable
 from typing import Final
@@ -10,10 +10,10 @@ from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceRepo
 from quorumseal_addons.inspect.evidence.sbom import read_cyclonedx, read_npm_lock, read_spdx
 from quorumseal_addons.inspect.evidence.vulnerability_scans import read_grype, read_sarif, read_trivy
 
-OTHER_FORM: Final = EvidenceReport(topic=EvidenceKind.OTHER, text="in no form that this program reads")
+UNSUPPORTED_REPORT: Final = EvidenceReport(topic=EvidenceKind.OTHER, text="unsupported format")
 
 
-_FORMS: Final[tuple[tuple[Callable[[JsonNode], bool], Callable[[JsonNode], EvidenceReport]], ...]] = (
+_FORMATS: Final[tuple[tuple[Callable[[JsonNode], bool], Callable[[JsonNode], EvidenceReport]], ...]] = (
     (lambda document: document.begins("bomFormat", "CycloneDX"), read_cyclonedx),
     (lambda document: document.begins("spdxVersion", "SPDX-2"), read_spdx),
     (lambda document: document.begins("@context", "https://openvex.dev/"), read_openvex),
@@ -25,7 +25,8 @@ _FORMS: Final[tuple[tuple[Callable[[JsonNode], bool], Callable[[JsonNode], Evide
 
 
 def read_form(document: JsonNode) -> EvidenceReport:
-    readers = [read for is_form, read in _FORMS if is_form(document)]
+    """Parse a report with the matching parser. A document that matches several formats is rejected."""
+    readers = [read for is_form, read in _FORMATS if is_form(document)]
     if len(readers) > 1:
-        raise UnreadableEvidenceError("it can be read as two different reports")
-    return readers[0](document) if readers else OTHER_FORM
+        raise UnreadableEvidenceError("the file matches more than one report format")
+    return readers[0](document) if readers else UNSUPPORTED_REPORT

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the JSON of other programs: less strict than what people sign, but with one meaning or none.
+"""Parses the JSON that other tools write. It is more lenient than the parser for signed documents.
 
-A name that an object has twice is refused, since readers differ in which of the two they take.  Numbers stay
-text, so that none is too large.
+Duplicate keys are rejected, because parsers disagree about which value to use. Numbers are kept as strings,
+so that a huge number cannot cause an overflow or a slow conversion.
 """
 
 import json
@@ -18,11 +18,11 @@ _DIGEST_CHARS: Final = {"sha256": 64, "sha512": 128}
 
 
 class UnreadableEvidenceError(Exception):
-    """Why a file of evidence says nothing: a clause about "it"."""
+    """An evidence file cannot be parsed. The message is a lowercase clause that is quoted in a finding."""
 
 
 def read_documents(data: bytes) -> Iterator[Json]:
-    """Yield the documents of a file, which are usually one; GitHub writes one attestation to a line."""
+    """Yield the JSON documents in a file. Most files have one, but GitHub writes one attestation per line."""
     try:
         text = data.decode("utf-8-sig")
         at = _skip_space(text, 0)
@@ -31,9 +31,9 @@ def read_documents(data: bytes) -> Iterator[Json]:
             yield document
             at = _skip_space(text, at)
     except RecursionError:
-        raise UnreadableEvidenceError("it is nested too deeply") from None
+        raise UnreadableEvidenceError("the JSON is nested too deeply") from None
     except ValueError as error:
-        raise UnreadableEvidenceError(f"it is damaged: {error}") from None
+        raise UnreadableEvidenceError(f"the JSON is malformed: {error}") from None
 
 
 def _skip_space(text: str, at: int) -> int:
@@ -44,12 +44,12 @@ def _skip_space(text: str, at: int) -> int:
 def _read_object(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     found = dict(pairs)
     if len(found) != len(pairs):
-        raise UnreadableEvidenceError("it gives a name twice, so readers may differ in what it says")
+        raise UnreadableEvidenceError("the JSON has a duplicate key, which parsers handle differently")
     return found
 
 
 def _refuse_constant(text: str) -> NoReturn:
-    raise UnreadableEvidenceError(f"it has the number {text}, which JSON does not know")
+    raise UnreadableEvidenceError(f"the file contains {text}, which is not a valid JSON number")
 
 
 _DECODER: Final = json.JSONDecoder(
@@ -58,48 +58,58 @@ _DECODER: Final = json.JSONDecoder(
 
 
 class JsonNode:
-    """An object in a document.  What is absent or null is empty; what has another type is refused."""
+    """A JSON object with typed accessors for its fields.
+
+    A missing or null field is read as an empty value. A field of the wrong type raises
+    ``UnreadableEvidenceError``.
+    """
 
     def __init__(self, value: Json) -> None:
         if not isinstance(value, dict | None):
-            raise UnreadableEvidenceError("it has something else where an object belongs")
+            raise UnreadableEvidenceError("a value that must be a JSON object has a different type")
         self.fields = value or {}
 
     def __contains__(self, name: str) -> bool:
         return name in self.fields
 
     def begins(self, name: str, beginning: str) -> bool:
-        """Whether a field is a text with this beginning."""
+        """Return whether the field ``name`` is a string that starts with ``beginning``."""
         value = self.fields.get(name)
         return isinstance(value, str) and value.startswith(beginning)
 
     def text(self, name: str) -> str:
+        """Return the string or number in the field ``name``, as a string."""
         value = self.fields.get(name)
         if not isinstance(value, str | None):
-            raise UnreadableEvidenceError(f"its {name} is no text")
+            raise UnreadableEvidenceError(f"the field {name} is not a string")
         return value or ""
 
     def part(self, name: str) -> "JsonNode":
+        """Return the object in the field ``name``."""
         return JsonNode(self.fields.get(name))
 
     def values(self, name: str) -> list[Json]:
+        """Return the list in the field ``name``."""
         value = self.fields.get(name)
         if not isinstance(value, list | None):
-            raise UnreadableEvidenceError(f"its {name} is no list")
+            raise UnreadableEvidenceError(f"the field {name} is not a list")
         return value or []
 
     def parts(self, name: str) -> Iterator["JsonNode"]:
+        """Iterate over the list of objects in the field ``name``."""
         return map(JsonNode, self.values(name))
 
     def texts(self, name: str) -> list[str]:
+        """Return the strings in the list field ``name``, skipping items of other types."""
         return [value for value in self.values(name) if isinstance(value, str)]
 
     def time(self, name: str) -> datetime | None:
+        """Return the timestamp in the field ``name``, or None if it is missing or invalid."""
         return read_time(self.text(name))
 
 
 def read_time(text: str) -> datetime | None:
-    """Return an instant; a time without a zone is UTC, and an impossible one None."""
+    """Parse an ISO 8601 timestamp, or return None if it is invalid. The default time zone is UTC."""
     try:
         at = datetime.fromisoformat(text)
         return (at if at.tzinfo else at.replace(tzinfo=UTC)).astimezone(UTC)
@@ -108,13 +118,13 @@ def read_time(text: str) -> datetime | None:
 
 
 def read_digest(algorithm: str, text: str) -> frozenset[str]:
-    """Return a digest as this program writes it; nothing if it is none, or of another kind."""
+    """Return a set with the digest as ``algorithm:hex``, or an empty set unless it is SHA-256 or SHA-512."""
     algorithm, text = algorithm.lower().replace("-", ""), text.lower()
     is_digest = re.fullmatch("[0-9a-f]+", text) and len(text) == _DIGEST_CHARS.get(algorithm)
     return frozenset({f"{algorithm}:{text}"} if is_digest else ())
 
 
 def find_digest(text: str) -> frozenset[str]:
-    """Return the digest with which a text ends, as ``registry.example/image@sha256:…`` does."""
+    """Like ``read_digest``, for the digest at the end of a reference such as ``example/image@sha256:…``."""
     algorithm, _, digest = text.rpartition("@")[2].partition(":")
     return read_digest(algorithm, digest)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads test reports in JUnit's XML, as pytest, Maven, Gradle, Jest and others write them."""
+"""Parses test reports in the JUnit XML format, as written by pytest, Maven, Gradle, Jest, and others."""
 
 from typing import Final
 from xml.parsers import expat
@@ -12,30 +12,30 @@ _MAX_DEPTH: Final = 50
 _ROOTS: Final = ("testsuites", "testsuite")
 _NOT_RUN: Final = ("notrun", "skipped", "disabled", "pending", "untested", "ignored")
 _PASSED: Final = ("", "run", "pass", "passed", "success", "ok")
-"""Any other status is a failure: tools have many words for one."""
+"""A status that is neither here nor in ``_NOT_RUN`` counts as a failure, which tools spell in many ways."""
 
 
-class _OtherFormError(Exception):
-    """The file is XML, but no test report."""
+class _NotATestReportError(Exception):
+    """The file is XML, but it is not a test report."""
 
 
 def read_junit(data: bytes) -> EvidenceReport:
-    """Count the tests themselves: the numbers at the top can be absent, or wrong."""
+    """Parse a JUnit report. Test cases are counted, because the summary's totals can be missing or wrong."""
     tests = _Tests()
     parser = expat.ParserCreate()
     parser.StartElementHandler, parser.EndElementHandler = tests.start, tests.end
     parser.StartDoctypeDeclHandler = tests.refuse_document_type
     try:
         parser.Parse(data, True)
-    except _OtherFormError:
-        return EvidenceReport(topic=EvidenceKind.OTHER, text="XML, but no test report")
-    except (expat.ExpatError, LookupError, ValueError) as error:  # the last two: of its encoding
-        raise UnreadableEvidenceError(f"it is damaged: {error}") from None
+    except _NotATestReportError:
+        return EvidenceReport(topic=EvidenceKind.OTHER, text="XML that is not a test report")
+    except (expat.ExpatError, LookupError, ValueError) as error:  # A bad encoding raises the last two.
+        raise UnreadableEvidenceError(f"the XML is malformed: {error}") from None
     return tests.report()
 
 
 class _Tests:
-    """The tests that were met so far."""
+    """The XML parser's event handlers, which count the test cases and collect the failures."""
 
     def __init__(self) -> None:
         self.depth = self.count = self.skipped = self.other_failures = 0
@@ -47,10 +47,10 @@ class _Tests:
 
     def start(self, tag: str, attributes: dict[str, str]) -> None:
         if not self.depth and tag not in _ROOTS:
-            raise _OtherFormError
+            raise _NotATestReportError
         self.depth += 1
         if self.depth > _MAX_DEPTH:
-            raise UnreadableEvidenceError("it is nested too deeply")
+            raise UnreadableEvidenceError("the XML is nested too deeply")
         match tag:
             case "testsuites" | "testsuite":
                 self.timestamp = self.timestamp or attributes.get("timestamp", "")
@@ -60,7 +60,7 @@ class _Tests:
                 self._finish_test()
                 self.count += 1
                 names = (attributes.get("classname", ""), attributes.get("name", ""))
-                self._name = ".".join(filter(None, names)) or "a test without a name"
+                self._name = ".".join(filter(None, names)) or "an unnamed test"
                 status = attributes.get("status", "").lower()
                 self._in_test, self._is_skipped = True, status in _NOT_RUN or not any(names)
                 self._is_failed = status not in (*_PASSED, *_NOT_RUN)
@@ -77,16 +77,16 @@ class _Tests:
             self._finish_test()
 
     def refuse_document_type(self, name: str, *_: object) -> None:
-        """Refuse what brings entities, with which a small file can take all memory."""
+        """Reject a DOCTYPE, whose entities could exhaust memory (the "billion laughs" attack)."""
         if name not in _ROOTS:
-            raise _OtherFormError
-        raise UnreadableEvidenceError("it has a document type, which no test report needs")
+            raise _NotATestReportError
+        raise UnreadableEvidenceError("the XML has a DOCTYPE, which is not allowed in a test report")
 
     def report(self) -> EvidenceReport:
         failures, ran = len(self.failed) + self.other_failures, self.count - self.skipped
         text = f"{count_text(ran, 'test')} ran, {failures} failed, {self.skipped} skipped"
         if self.claims_failures and not failures:
-            text += "; but its summary counts failures"
+            text += ", but the report's summary lists failures"
         return EvidenceReport(
             topic=EvidenceKind.TESTS,
             text=text,

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who built an artifact, and from what: the attestations of GitHub and npm, verified offline.
+"""Verifies build provenance from GitHub and npm offline, to establish an artifact's source repository.
 
-``sigstore`` checks certificate, signature and log entry with the keys that it brings along.  All that this
-module returns stands in the certificate, written by its authority: a build cannot choose it.  The library is
-optional, and loaded at the first attestation.
+This detects an artifact that was built somewhere else, such as on a laptop, in a fork, or for a pull request.
+The ``sigstore`` library verifies the certificate, the signature, and the transparency log entry against the
+keys that it ships with. The repository, ref, and commit are taken from the certificate and not from the
+statement, because the certificate authority writes them there and the build cannot choose them. The library
+is an optional dependency, and is imported when the first attestation is verified.
 """
 
 import json
@@ -26,56 +28,62 @@ if TYPE_CHECKING:
     from sigstore.verify import Verifier
 
 MAX_PROVENANCE_BYTES: Final = 1 << 20
-"""An attestation has about 12 kB."""
+"""A typical attestation is about 12 kB."""
 _MAX_ATTESTATIONS: Final = 30
-"""In one file, as many as `gh attestation download` writes.  To verify each takes about 30 ms."""
+"""The limit for one file, matching the default of ``gh attestation download``. Each takes 30 ms to verify."""
 ISSUERS: Final = {
     "github.com": "https://token.actions.githubusercontent.com",
     "gitlab.com": "https://gitlab.com",
 }
-"""Who tells the certificate's authority which repository a build belongs to, by forge."""
+"""For each CI provider, the OIDC issuer that tells the certificate authority which repository is building."""
 _KEYS: Final = "_store/https%3A%2F%2Ftuf-repo-cdn.sigstore.dev/trusted_root.json"
 _EXTENSION: Final = "1.3.6.1.4.1.57264.1."
-"""Begins the names of the certificate's fields about a build (Fulcio, docs/oid-info.md)."""
+"""The OID prefix of the certificate extensions that describe a build (see docs/oid-info.md in Fulcio)."""
 _MAX_REASON_CHARS: Final = 120
 _ANY_TAG: Final = "refs/tags/*"
-"""What passes if the policy names no ref: each member can push a branch, and it looks like any other."""
+"""The default if the policy names no ref. Branches are excluded because any member can push a branch."""
 _RUNNER, _REPOSITORY, _COMMIT, _REF, _WORKFLOW, _TRIGGER = "11", "12", "13", "14", "18", "20"
 
 
 class ProvenanceError(Exception):
-    """Why a file proves nothing about the release."""
+    """The provenance does not prove that the release was built from the expected source."""
 
 
 class UnverifiableError(ProvenanceError):
-    """This machine cannot tell what it proves."""
+    """The provenance could not be checked on this computer, so it is neither confirmed nor refuted."""
 
 
 class VerifiedProvenance(Frozen):
-    """The build that made an artifact; only ``verify_provenance`` makes one."""
+    """A verified description of the build of an artifact. Only ``verify_provenance`` creates instances."""
 
     about: frozenset[str]
-    """The digests that it proves something about, of those that were asked for."""
+    """The artifact digests that this build produced, limited to those that the caller asked about."""
     repository: str
-    """For instance ``github.com/acme/widget``."""
+    """The repository with its host, such as ``github.com/acme/widget``."""
     ref: str
-    """For instance ``refs/tags/v1.2.0``."""
+    """The Git ref that was built, such as ``refs/tags/v1.2.0``."""
     commit: str
     builder: str
-    """Whose machine built it: ``github-hosted``, ``self-hosted`` …"""
+    """The kind of CI runner, such as ``github-hosted`` or ``self-hosted``."""
 
     @property
     def text(self) -> str:
-        """Where the artifact comes from, in one line."""
-        place = ", on a machine of their own" if self.builder == "self-hosted" else ""
+        """A one-line description of the artifact's origin."""
+        place = ", on a self-hosted runner" if self.builder == "self-hosted" else ""
         return f"built from {self.repository} at {describe_ref(self.ref)} ({self.commit[:8]}){place}"
 
 
 def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tuple[VerifiedProvenance, ...]:
-    """Return the builds that made artifacts of these digests (``sha256:…`` or ``sha512:…``): at least one.
+    """Verify the attestations in a file, and return the builds that produced any of the given artifacts.
 
-    ``source`` is what the policy names: a repository, and perhaps a branch or tags in it.  Raise a
-    ``ProvenanceError`` if the file proves something else, or if this machine cannot tell.
+    Args:
+        data: The contents of the evidence file.
+        digests: The artifacts' digests, as ``sha256:…`` or ``sha512:…``.
+        source: The repository that the policy names, optionally followed by ``@`` and the allowed refs.
+
+    Raises:
+        ProvenanceError: No attestation proves such a build. The error is an ``UnverifiableError`` if none of
+            the attestations could be checked.
     """
     builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for attestation in _read_attestations(data):
@@ -85,16 +93,20 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
             errors.append(error)
     if not builds:
         errors.sort(key=lambda error: isinstance(error, UnverifiableError))
-        raise next(iter(errors), _unreadable("it has no provenance"))
+        raise next(iter(errors), _unreadable("the file contains no attestations"))
     return tuple(builds)
 
 
 def select_builds(
     builds: Sequence[VerifiedProvenance], version: str, job: JobSource | None = None
 ) -> tuple[VerifiedProvenance, ...]:
-    """Return the builds of this version that agree with the token of the requesting ``job``: at least one.
+    """Return the builds that match the version and, if a CI job made the request, the job's commit.
 
-    An old release keeps its true provenance, with every hole found since.  A branch names no version.
+    The version check prevents a rollback attack: an old, vulnerable artifact still has valid provenance, and
+    could otherwise be released as a new version. A build from a branch has no version to check.
+
+    Raises:
+        ProvenanceError: No build matches.
     """
     tag = re.compile(rf"refs/tags/(?:.*[-_/@])?v?{re.escape(version.removeprefix('v'))}")
     named = [
@@ -104,7 +116,7 @@ def select_builds(
     ]
     if not named:
         raise ProvenanceError(
-            f"it was built from {describe_ref(builds[0].ref)}, and this is version {shell_quote(version)}"
+            f"built from {describe_ref(builds[0].ref)}, but the requested version is {shell_quote(version)}"
         )
     if job is None:
         return tuple(named)
@@ -112,46 +124,46 @@ def select_builds(
     if same := tuple(build for build in named if (build.repository.lower(), build.commit) == origin):
         return same
     raise ProvenanceError(
-        f"it was built from {shell_quote(named[0].repository)} at {named[0].commit[:12]}, "
+        f"built from {shell_quote(named[0].repository)} at {named[0].commit[:12]}, "
         f"but the job's token names {shell_quote(job.repository)} at {job.commit[:12]}"
     )
 
 
-def _unreadable(why: str) -> UnverifiableError:
-    return UnverifiableError(f"this provenance cannot be verified here: {why}")
+def _unreadable(reason: str) -> UnverifiableError:
+    return UnverifiableError(f"cannot verify the provenance: {reason}")
 
 
 def _read_attestations(data: bytes) -> list[JsonNode]:
     if len(data) > MAX_PROVENANCE_BYTES:
-        raise _unreadable(f"it has more than {MAX_PROVENANCE_BYTES} bytes")
+        raise _unreadable(f"the file is larger than {MAX_PROVENANCE_BYTES} bytes")
     try:
         found = [node for document in read_documents(data) for node in list_attestations(JsonNode(document))]
     except UnreadableEvidenceError as reason:
         raise _unreadable(str(reason)) from None
     if len(found) > _MAX_ATTESTATIONS:
-        raise _unreadable(f"it has more than {_MAX_ATTESTATIONS} attestations")
+        raise _unreadable(f"the file contains more than {_MAX_ATTESTATIONS} attestations")
     return found
 
 
 def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -> VerifiedProvenance:
     issuer = ISSUERS.get(source.partition("/")[0])
     if issuer is None:
-        raise _unreadable(f"the builds of {shell_quote(source)} have no issuer that this program knows")
+        raise _unreadable(f"the CI provider of {shell_quote(source)} is not supported")
     bundle, about = _verify_signature(attestation, digests, issuer)
     if not about:
-        raise ProvenanceError("it is about other bytes than those of this release")
+        raise ProvenanceError("the provenance is for files that are not in this release")
     build = _read_certificate(bundle)
     wanted, _, ref = source.partition("@")
     repository = build[_REPOSITORY].removeprefix("https://")
-    if repository.lower() != wanted.lower():  # to forges, both are one name
+    if repository.lower() != wanted.lower():  # GitHub and GitLab ignore case in repository names.
         raise ProvenanceError(
-            f"it was built from {shell_quote(repository)}, and the policy names {shell_quote(wanted)}"
+            f"built from {shell_quote(repository)}, but the policy requires {shell_quote(wanted)}"
         )
     if build[_TRIGGER].startswith("pull_request") or build[_REF].startswith("refs/pull/"):
-        raise ProvenanceError("it was built for a pull request, which anybody can open")
+        raise ProvenanceError("built for a pull request, which anyone can open")
     if not _is_ref_named(build[_REF], ref or _ANY_TAG):
         raise ProvenanceError(
-            f"it was built from {describe_ref(build[_REF])}, and the policy takes releases from "
+            f"built from {describe_ref(build[_REF])}, but the policy only allows releases from "
             f"{describe_ref(ref) if ref else 'tags'}"
         )
     return VerifiedProvenance(
@@ -170,7 +182,7 @@ def _is_ref_named(ref: str, named: str) -> bool:
 def _verify_signature(
     attestation: JsonNode, digests: frozenset[str], issuer: str
 ) -> tuple["Bundle", frozenset[str]]:
-    """Return the attestation, and which of the digests a build of this issuer signed in it."""
+    """Verify that a build at ``issuer`` signed the attestation. Return the bundle and the digests covered."""
     try:
         from sigstore.errors import VerificationError as UnverifiedError
         from sigstore.models import Bundle
@@ -180,25 +192,25 @@ def _verify_signature(
     try:
         entries = [*attestation.part("verificationMaterial").parts("tlogEntries")]
         if not entries:
-            raise _unreadable("it is in no public log, like those of GitHub's private repositories")
+            raise _unreadable("it is not in a public transparency log, as with private GitHub repositories")
         if any(entry.part("kindVersion").text("kind") == "intoto" for entry in entries):
-            raise _unreadable("npm wrote it in its older form, which `cosign` can verify")
+            raise _unreadable("it is in npm's older format, which can be verified with cosign")
         if "messageSignature" in attestation:
-            raise _unreadable("it signs a file, and does not say how it was built")
+            raise _unreadable("it is a plain file signature, which does not describe a build")
         bundle = Bundle.from_json(json.dumps(attestation.fields))
         _, payload = _load_verifier().verify_dsse(bundle, OIDCIssuerV2(issuer))
         (statement,) = read_documents(payload)
         report = read_attestation(JsonNode(statement))
         if report.topic is not EvidenceKind.PROVENANCE:
-            raise _unreadable("it does not say where the artifact comes from")
+            raise _unreadable("the attestation does not describe a build")
         return bundle, digests & report.about
     except UnverifiableError:
         raise
     except UnverifiedError as reason:
         raise ProvenanceError(
-            f"no build at {issuer} signed this provenance as it is: {_shorten(reason)}"
+            f"the provenance has no valid signature from a build at {issuer}: {_shorten(reason)}"
         ) from None
-    except Exception as reason:  # the libraries raise errors of many types
+    except Exception as reason:  # Sigstore and its dependencies raise many types of exceptions.
         raise _unreadable(_shorten(reason)) from None
 
 
@@ -208,7 +220,7 @@ def _shorten(reason: Exception) -> str:
 
 @cache
 def _load_verifier() -> "Verifier":
-    """Return a verifier with the keys inside the library: a cache of the user's would outlive its updates."""
+    """Return a verifier that uses the library's bundled keys. Keys in a user's cache could be outdated."""
     from sigstore.models import TrustedRoot
     from sigstore.verify import Verifier
 
@@ -217,7 +229,7 @@ def _load_verifier() -> "Verifier":
 
 
 def _read_certificate(bundle: "Bundle") -> Mapping[str, str]:
-    """Return what the certificate says about the build, by the last number of each field's name."""
+    """Return the certificate's extensions that describe the build, keyed by the last number of their OID."""
     build = {
         extension.oid.dotted_string.removeprefix(_EXTENSION): extension.value.public_bytes()
         for extension in bundle.signing_certificate.extensions
@@ -227,9 +239,12 @@ def _read_certificate(bundle: "Bundle") -> Mapping[str, str]:
     try:
         return {name: _read_der_text(build[name]) for name in wanted}
     except (KeyError, ValueError, IndexError):
-        raise _unreadable("its certificate does not name the build") from None
+        raise _unreadable("the signing certificate does not identify the build") from None
 
 
 def _read_der_text(der: bytes) -> str:
-    """Skip its tag and its length, which takes more bytes from 128 on.  The authority wrote both."""
+    """Decode a DER string by skipping its tag and length, which the certificate authority wrote.
+
+    A length of 128 or more takes additional bytes.
+    """
     return der[2 + (der[1] - 0x80 if der[1] > 0x80 else 0) :].decode()

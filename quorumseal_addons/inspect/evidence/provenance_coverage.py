@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether verified provenance covers every artifact.  Nothing else about evidence is ever proved."""
+"""Checks that verified build provenance covers every artifact of a release.
+
+Provenance is the only kind of evidence that can produce a verified finding.
+"""
 
 import time
 from collections.abc import Sequence
@@ -15,21 +18,26 @@ from quorumseal_addons.inspect.evidence.provenance import (
     select_builds,
     verify_provenance,
 )
-from quorumseal_addons.inspect.findings import alarm, warning
+from quorumseal_addons.inspect.findings import critical, warning
 
 
-def judge_provenance(
+def evaluate_provenance(
     inputs: InspectionInput, signed: Sequence[bytes], artifacts: Artifacts, *, until: float
 ) -> Finding:
-    """A proof quotes the commits that were built."""
+    """Verify the signed provenance files, and summarize the result in one finding.
+
+    If every artifact is covered, the finding is marked as verified and quotes the commits that were built.
+    Otherwise, it is critical if any provenance is invalid or contradicts the request, and a warning if not.
+    Nothing is verified if the policy names no source repository.
+    """
     if inputs.source is None:
-        says = "Provenance was not verified: the policy names no source for this product"
+        says = "Build provenance was not verified because the policy names no source for this product"
         return Finding(code="provenance-unverified", mark=Severity.UNKNOWN, says=says)
     digests = frozenset[str]().union(*artifacts.values())
     builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for data in signed:
         if time.monotonic() > until:
-            errors.append(UnverifiableError("verifying it all takes too much time"))
+            errors.append(UnverifiableError("verifying all the provenance files took too long"))
             break
         try:
             builds += select_builds(
@@ -40,9 +48,10 @@ def judge_provenance(
     proved = frozenset[str]().union(*(build.about for build in builds))
     without = [name for name, known in artifacts.items() if not known & proved]
     if builds and not without:
-        text = "; ".join(dict.fromkeys(build.text for build in builds))  # artifacts may be of several commits
+        text = "; ".join(dict.fromkeys(build.text for build in builds))  # There can be several commits.
         built = tuple(dict.fromkeys(build.commit for build in builds))
-        return Finding(code="provenance", mark=Severity.PROVED, says=f"It was {text}", quotes=built)
+        return Finding(code="provenance", mark=Severity.PROVED, says=f"The release was {text}", quotes=built)
     if failed := [str(error) for error in errors if not isinstance(error, UnverifiableError)]:
-        return alarm("provenance-failed", "Its provenance does not hold", failed)
-    return warning("provenance-unverified", "Nothing proves who built it", [*map(str, errors), *without])
+        return critical("provenance-failed", "The build provenance is invalid for this release", failed)
+    says = "No verified provenance shows where the release files were built"
+    return warning("provenance-unverified", says, [*map(str, errors), *without])

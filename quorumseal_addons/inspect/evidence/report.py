@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What one file of evidence says, in the few facts that a person needs."""
+"""The data model for parsed evidence, which reduces every report format to the facts that approvers need."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -9,78 +9,80 @@ from typing import Final
 from quorumseal.frozen import Frozen
 
 OTHER_DIGEST: Final = "another kind of digest"
-"""Stands in ``about`` for files that a report names only by digests unknown here, such as SHA-1."""
+"""A placeholder in ``EvidenceReport.about`` for a file that has only an unsupported digest, such as SHA-1."""
 
 
 @unique
 class EvidenceKind(StrEnum):
-    """What a report is about, recognised by its content."""
+    """The kind of a report, as detected from its contents."""
 
     TESTS = "tests"
     VULNERABILITIES = "vulnerabilities"
     PROVENANCE = "provenance"
     CONTENTS = "contents"
-    """Which packages are inside."""
+    """A list of the packages in an artifact: a software bill of materials (SBOM) or a lock file."""
     EXCUSES = "excuses"
-    """Which vulnerabilities do no harm here, and why (VEX)."""
+    """A VEX document, which declares that certain vulnerabilities do not affect the product."""
     FINDINGS = "findings"
-    """What a static analysis found."""
+    """The results of a static analysis."""
     SUMMARY = "summary"
-    """The result of other checks, such as a policy engine's."""
+    """The result of other checks, such as the verdict of a policy engine."""
     OTHER = "other"
-    """A form that this program doesn't know."""
+    """A file in an unsupported format."""
 
 
 class Vulnerability(Frozen):
-    """A vulnerability that is high or critical, or an excuse for one."""
+    """A vulnerability of high or critical severity, or a VEX statement that declares one harmless."""
 
     names: frozenset[str]
     """All names of the same vulnerability, such as its CVE and GHSA numbers."""
     text: str
-    """Where it is and how severe; or why it does no harm."""
+    """The affected package and the severity or, for a VEX statement, the justification."""
 
 
 class EvidenceReport(Frozen):
-    """What one file of evidence says.  Its texts come from the file: draw them as foreign text."""
+    """A summary of one report. Its strings come from the evidence and must be shown as untrusted text."""
 
     topic: EvidenceKind
     text: str
-    """One line for people."""
+    """A one-line summary for approvers."""
     passed: bool | None = None
-    """What the report alone would mean; None if it decides nothing."""
+    """Whether the report passes when considered alone, or None if it is inconclusive."""
     count: int = 0
-    """How many tests, packages or findings it lists.  A scan that lists none may have looked at nothing."""
+    """The number of tests, packages, or findings. A scan that lists none may not have examined anything."""
     about: frozenset[str] = frozenset()
     """Digests of the artifacts that the report names: ``sha256:…``, ``sha512:…`` or ``OTHER_DIGEST``."""
     made_at: datetime | None = None
-    """When its tests ran; for a scan, when its data was made."""
+    """When the tests ran or, for a scan, when its vulnerability database was built."""
     details: tuple[str, ...] = ()
-    """For instance the names of failed tests."""
+    """Additional lines, such as the names of failed tests."""
     severe: tuple[Vulnerability, ...] = ()
-    """High and critical vulnerabilities, those that the scan was told to ignore, too."""
-    excuses: tuple[Vulnerability, ...] = ()
-    """Vulnerabilities that do no harm here, as the file says."""
+    """The high and critical vulnerabilities, including those that the scanner was configured to ignore."""
+    vex_claims: tuple[Vulnerability, ...] = ()
+    """The vulnerabilities that the file declares harmless or fixed in this product."""
     is_signed: bool = False
-    """Whether the file has a signature; only ``provenance.py`` verifies one."""
+    """Whether the file has a signature. The signature has not been verified at this point."""
     packages_with_scripts: frozenset[str] = frozenset()
-    """Packages that run a command when they are installed, as a lock file says."""
+    """The packages that have an install script, according to a lock file."""
     others: tuple["EvidenceReport", ...] = ()
-    """What else the same file says: one file can have several attestations."""
+    """The remaining reports, if the file contains several attestations."""
 
 
 class EvidenceFile(Frozen):
-    """Evidence that a request names, as far as this machine could read it."""
+    """An evidence file of a request, with either its parsed report or the reason why there is none."""
 
     name: str
     report: EvidenceReport | None = None
-    """None if the file was not to be had, or could not be read."""
+    """The parsed report, or None if the file was unavailable or could not be parsed."""
     problem: str = ""
-    """Why there is no report."""
+    """The reason why ``report`` is None."""
 
 
 def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
+    """Return all reports in the files, including the additional reports of files that contain several."""
     return [report for file in evidence if file.report for report in (file.report, *file.report.others)]
 
 
 def list_unread(evidence: Iterable[EvidenceFile]) -> list[str]:
+    """Return the name and the problem of each file that could not be read."""
     return [f"{file.name}: {file.problem}" for file in evidence if file.report is None]

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Findings about reports.  Anybody can write one, so a pass is the requester's claim, and never a proof."""
+"""Turns parsed evidence into findings.
+
+Anyone can write a report, so a passing report is shown as the requester's claim and never as verified.
+"""
 
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
@@ -8,23 +11,23 @@ from typing import Final
 from quorumseal.addon_api.inspectors import Baseline, InspectionInput
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
-from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, judge_check
+from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, evaluate_check
 from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceKind, list_reports, list_unread
 from quorumseal_addons.inspect.findings import claim, warning
 
-_MIN_TESTS_LEFT: Final = 0.75
-"""Of those of the last release: fewer must be explained."""
+_MIN_TEST_RATIO: Final = 0.75
+"""A warning is raised if fewer than this fraction of the previous release's number of tests ran."""
 _MAX_ZONE_DIFFERENCE: Final = timedelta(days=1)
-"""Many test reports do not name the zone of their time."""
-_WORDS: Final = {
+"""The tolerance for timestamps, because many test reports do not specify a time zone."""
+_CHECK_TEXTS: Final = {
     EvidenceKind.TESTS: ("test report", "The tests passed", "The tests did not pass"),
     EvidenceKind.VULNERABILITIES: (
-        "scan for vulnerabilities",
-        "No severe vulnerability is known",
-        "The scan for vulnerabilities did not pass",
+        "vulnerability scan",
+        "The scan found no severe vulnerabilities",
+        "The vulnerability scan did not pass",
     ),
 }
-"""By check, which is also the code of its pass: its evidence, its pass and its failure."""
+"""For each check, the name of its evidence, the text for a pass, and the text for a failure."""
 
 
 def find_claims(
@@ -33,59 +36,63 @@ def find_claims(
     earlier: Sequence[EvidenceFile],
     artifacts: Artifacts,
 ) -> Iterator[Finding]:
-    """``earlier`` is the evidence of the release before."""
+    """Yield the findings about ``evidence``. ``earlier`` is the evidence of the previous release."""
     if unread := list_unread(evidence):
-        yield warning("evidence-unreadable", "Evidence could not be read, and may be bad news", unread)
-    yield from _judge_checks(inputs, evidence, earlier, artifacts)
+        yield warning("evidence-unreadable", "Unreadable evidence, which could contain a failure", unread)
+    yield from _evaluate_checks(inputs, evidence, earlier, artifacts)
     yield from _describe_others(inputs, evidence)
     if inputs.baseline is not None:
         yield from _compare_tests(inputs, inputs.baseline, evidence, earlier)
 
 
-def _judge_checks(
+def _evaluate_checks(
     inputs: InspectionInput,
     evidence: Sequence[EvidenceFile],
     earlier: Sequence[EvidenceFile],
     artifacts: Artifacts,
 ) -> Iterator[Finding]:
-    present, before = ({report.topic for report in list_reports(each)} for each in (evidence, earlier))
-    for check, (report, passed, failed) in _WORDS.items():
-        result = judge_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
+    """Report each check. Missing evidence is a warning if the rule requires it or the baseline had it."""
+    present, before = ({report.topic for report in list_reports(files)} for files in (evidence, earlier))
+    for check, (report, passed, failed) in _CHECK_TEXTS.items():
+        result = evaluate_check(check, evidence, artifacts, requester=inputs.requester, at=inputs.at)
         quotes = (result.text, *result.details)
         if result.outcome is CheckOutcome.PASS:
-            yield claim(check.value, f"{passed}, {inputs.requester} reports", quotes)
+            yield claim(check.value, f"{passed}, according to {inputs.requester}", quotes)
         elif result.outcome is CheckOutcome.FAIL:
-            yield warning(f"{check}-failed", f"{failed}, {inputs.requester} reports", quotes)
+            yield warning(f"{check}-failed", f"{failed}, according to {inputs.requester}", quotes)
         elif check in present:
-            yield warning(f"{check}-unknown", f"The {report} leaves the outcome open", quotes)
+            yield warning(f"{check}-unknown", f"The {report} is inconclusive", quotes)
         elif check in inputs.checks or check in before:
-            yield warning(f"{check}-missing", f"No {report} came with it")
+            yield warning(f"{check}-missing", f"No {report} is attached")
     if EvidenceKind.PROVENANCE in before - present:
-        yield warning("provenance-missing", "No provenance came with it")
+        yield warning("provenance-missing", "No build provenance is attached, unlike in the previous release")
 
 
 def _describe_others(inputs: InspectionInput, evidence: Sequence[EvidenceFile]) -> Iterator[Finding]:
-    """Yield what decides no check."""
+    """Yield findings for the reports that do not decide a check, such as SBOMs and unsupported files."""
     for file in evidence:
         for report in list_reports([file]):
             quotes = [f"{file.name}: {report.text}"]
             if report.topic is EvidenceKind.OTHER:
-                says = "No program read this evidence"
+                says = "Evidence in an unsupported format, which was not evaluated"
                 yield Finding(code="evidence", mark=Severity.UNKNOWN, says=says, quotes=(file.name,))
             elif report.topic is EvidenceKind.SUMMARY and not report.passed:
-                yield warning(
-                    "report-failed", f"Another check did not pass, {inputs.requester} reports", quotes
-                )
-            elif report.topic not in _WORDS and not (
+                says = f"Another check did not pass, according to {inputs.requester}"
+                yield warning("report-failed", says, quotes)
+            elif report.topic not in _CHECK_TEXTS and not (
                 report.topic is EvidenceKind.PROVENANCE and report.is_signed
             ):
-                yield claim("reports", f"{inputs.requester} also reports", quotes)
+                yield claim("reports", f"Other evidence from {inputs.requester}", quotes)
 
 
 def _compare_tests(
-    inputs: InspectionInput, last: Baseline, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile]
+    inputs: InspectionInput,
+    baseline: Baseline,
+    evidence: Sequence[EvidenceFile],
+    earlier: Sequence[EvidenceFile],
 ) -> Iterator[Finding]:
-    known = {file.sha256 for file in last.evidence}
+    """Warn about test reports that are reused or outdated, and about a large drop in the number of tests."""
+    known = {file.sha256 for file in baseline.evidence}
     reused = {file.name for file in inputs.evidence if file.sha256 in known}
     old = [
         file.name
@@ -93,17 +100,20 @@ def _compare_tests(
         for report in list_reports([file])
         if report.topic is EvidenceKind.TESTS
         and (
-            file.name in reused or (report.made_at and report.made_at < last.asked_at - _MAX_ZONE_DIFFERENCE)
+            file.name in reused
+            or (report.made_at and report.made_at < baseline.asked_at - _MAX_ZONE_DIFFERENCE)
         )
     ]
     if old:
-        yield warning("tests-old", f"These tests ran before {last.version} was asked for", old)
+        yield warning(
+            "tests-old", f"Outdated test reports, from before {baseline.version} was requested", old
+        )
     if unread := list_unread(earlier):
         yield warning(
-            "baseline-evidence", f"Evidence of {last.version} could not be read, to compare with it", unread
+            "baseline-evidence", f"Cannot read the evidence of {baseline.version} for comparison", unread
         )
     now, before = count_tests(evidence), count_tests(earlier)
-    if 0 < now < before * _MIN_TESTS_LEFT:
+    if 0 < now < before * _MIN_TEST_RATIO:
         yield warning(
-            "tests-fewer", f"Clearly fewer tests ran than for {last.version}: {now:,} instead of {before:,}"
+            "tests-fewer", f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
         )

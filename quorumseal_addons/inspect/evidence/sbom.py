@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads lists of the packages inside an artifact: CycloneDX, SPDX 2, and npm's lock files."""
+"""Parses software bills of materials (SBOMs) in the CycloneDX and SPDX 2 formats, and npm lock files."""
 
 from collections.abc import Collection
 from typing import Final
@@ -15,17 +15,17 @@ from quorumseal_addons.inspect.evidence.report import (
 )
 from quorumseal_addons.inspect.evidence.vulnerability_scans import SEVERITIES, Rated, report_vulnerabilities
 
-_NOTHING: Final = "it lists no package: its tool looked at the wrong thing, such as a packed file"
-_UNKNOWN_FILE: Final = (
-    ", of a file that it names only by SHA-1 or the like: nothing shows that it is this one"
+_NO_PACKAGES: Final = (
+    "no packages listed; the tool may have scanned the wrong target, such as a compressed file"
 )
+_UNKNOWN_FILE: Final = ", but for a file with only a SHA-1 or similar hash, which may not be in this release"
 
 
 def read_cyclonedx(document: JsonNode) -> EvidenceReport:
-    """Read a list of packages; with vulnerabilities it is a scan, which doesn't say how old its data is."""
+    """Parse a CycloneDX SBOM. If it lists vulnerabilities, it is treated as a scan with no database date."""
     root = document.part("metadata").part("component")
     hashes = [(node.text("alg"), node.text("content")) for node in root.parts("hashes")]
-    # In the version, syft writes the digest of a file or an image.
+    # Syft writes the digest of the scanned file or image in the version field.
     about = _read_digests(hashes, find_digest(root.text("version")))
     if found := [_read_vulnerability(node) for node in document.parts("vulnerabilities")]:
         return report_vulnerabilities(found, about=about)
@@ -43,6 +43,7 @@ def _read_vulnerability(vulnerability: JsonNode) -> Rated:
 
 
 def read_spdx(document: JsonNode) -> EvidenceReport:
+    """Parse an SPDX 2 SBOM. The package that the document describes is not counted among the contents."""
     described = set(document.texts("documentDescribes"))
     for relationship in document.parts("relationships"):
         if relationship.text("relationshipType") == "DESCRIBES":
@@ -62,17 +63,17 @@ def _read_digests(
 
 
 def read_npm_lock(document: JsonNode) -> EvidenceReport:
-    """Read which packages npm installs, and which of them run a command then."""
-    packages = {name: JsonNode(each) for name, each in document.part("packages").fields.items() if name}
+    """Parse an npm lock file, and record which of its packages have an install script."""
+    packages = {name: JsonNode(entry) for name, entry in document.part("packages").fields.items() if name}
     scripted = {
-        package.text("name") or name.rpartition("node_modules/")[2]  # npm can install one as another
+        package.text("name") or name.rpartition("node_modules/")[2]  # The path can be an alias.
         for name, package in packages.items()
         if package.fields.get("hasInstallScript") is True
     }
     report = _report_packages(len(packages))
     if not packages:
-        return replace(report, text="it names no package; an older npm may have written it")
-    run = f"{len(scripted)} with a command that runs at installation"
+        return replace(report, text="no packages listed; the lock file may be from an older version of npm")
+    run = f"{len(scripted)} with an install script"
     return replace(
         report,
         text=f"{count_text(len(packages), 'package')}, {run}",
@@ -81,7 +82,7 @@ def read_npm_lock(document: JsonNode) -> EvidenceReport:
 
 
 def _report_packages(packages: int, about: frozenset[str] = frozenset()) -> EvidenceReport:
-    text = f"{count_text(packages, 'package')} inside" if packages else _NOTHING
+    text = f"{count_text(packages, 'package')} listed" if packages else _NO_PACKAGES
     return EvidenceReport(
         topic=EvidenceKind.CONTENTS,
         text=text + (_UNKNOWN_FILE if OTHER_DIGEST in about else ""),

@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Readers of tar, zip, deb and images, which accept only what all installers read alike.
+"""Strict readers for tar archives, zip archives, Debian packages, and container images.
 
-``artifact`` chooses ``tar_archive``, ``zip_archive``, ``debian_package`` or ``container_image``.  Each
-reads through ``unpacking``, writes no file, and hands every member to the ``collection``.  That keeps
-``installed_names``, the texts of ``deciding_files``, and what it learns from ``source_code``.
-``image_layers`` stacks the layers of a container image.
+Installers disagree about how to interpret unusual archives. An attacker can use such a parser differential to
+show one set of files to approvers and install another. These readers therefore accept only the subset of each
+format on which installers agree, and reject everything else (ADR 31). They never write to disk.
+
+``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, ``debian_package``, or
+``container_image``, which uses ``image_layers`` to stack the layers of an image. Every reader gets its data
+through ``decompression``, which limits size and time, and passes each file to a ``FileCollector``. The
+collector hashes the file, keeps its text if ``install_metadata`` selects it, and scans it with
+``source_code`` if it is code. Finally, ``installed_names`` determines the names that are compared.
 """

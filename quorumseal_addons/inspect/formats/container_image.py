@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads a container image in a tar, as ``docker save`` and ``skopeo copy`` write it.
+"""Reads a container image that was saved as a tar archive by a tool such as ``docker save`` or ``skopeo``.
 
 Such a tar can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
-``manifest.json``, and in the directories of Docker's oldest format. Each loader prefers a different one, so all
-that are present must describe the same image. The tar is read once, in whatever order it has its parts.
+``manifest.json``, and in the directories of Docker's oldest format. Each loader prefers a different one, so
+an attacker could show one image to approvers and run another. All descriptions that are present must
+therefore agree. The tar is read in a single pass, regardless of the order of its entries.
 """
 
 import hashlib
@@ -21,7 +22,7 @@ from quorumseal_addons.inspect.contents.inventory import ArchiveFormat
 from quorumseal_addons.inspect.formats.decompression import (
     BoundedStream,
     UnreadableArtifactError,
-    find_packing,
+    find_compression,
     unpack,
 )
 from quorumseal_addons.inspect.formats.file_collector import FileCollector
@@ -48,27 +49,30 @@ _NAME_ANNOTATIONS: Final = ("io.containerd.image.name", "org.opencontainers.imag
 
 
 class NotAnImageError(Exception):
-    """The tar is another archive: an attacker must not hide a package behind an image, or the reverse."""
+    """The tar is not laid out like a saved image, and must be read as an ordinary archive instead.
+
+    The distinction is strict so that an attacker cannot disguise a package as an image, or the reverse.
+    """
 
 
 class _Blob(Frozen):
-    """One file of the tar."""
+    """One file in the tar of a saved image, such as a layer, a manifest, or a configuration."""
 
     digest: str
     size: int
     compression: str
     diff_id: str
-    """The digest of its uncompressed bytes."""
+    """The digest of the blob's uncompressed bytes."""
     is_statement: bool
     layer: UnpackedLayer | None
     data: bytes | None
-    """Its bytes, if it is a small, uncompressed file that is not a layer."""
+    """The contents, if the blob is a small, uncompressed file that is not a layer."""
 
 
 class _SavedImage:
-    """The files of the tar, by name."""
+    """The files in the tar of a saved image, indexed by name."""
 
-    def __init__(self, stream: BoundedStream, found: FileCollector) -> None:
+    def __init__(self, stream: BoundedStream, collector: FileCollector) -> None:
         self.blobs, self._links = dict[str, _Blob](), dict[str, str]()
         for entry in read_entries(stream):
             name = entry.name.decode("utf-8", "replace").removeprefix("./")
@@ -76,10 +80,10 @@ class _SavedImage:
             if not pattern.fullmatch(name) or name in self.blobs or name in self._links:
                 raise NotAnImageError
             if entry.is_file:
-                self.blobs[name] = blob = _read_blob(stream.read_parts(entry.size), entry.size, found)
+                self.blobs[name] = blob = _read_blob(stream.read_parts(entry.size), entry.size, collector)
                 # Some loaders find a blob by its name, and others by the digest of its bytes.
                 if name.startswith("blobs/") and name != blob_name(blob.digest):
-                    raise UnreadableArtifactError("one of its blobs does not have the digest in its name")
+                    raise UnreadableArtifactError("a blob in the image does not match the digest in its name")
             elif entry.is_symbolic_link and _OLDEST_FORMAT.fullmatch(name):
                 target = entry.link.decode("utf-8", "replace")
                 if not target.startswith("../") or not _PART_OF_IMAGE.fullmatch(target[3:]):
@@ -90,14 +94,12 @@ class _SavedImage:
 
     def find_blob(self, name: str) -> _Blob:
         if (blob := self.blobs.get(self._links.get(name, name))) is None:
-            raise UnreadableArtifactError("it lacks one of its parts, or names it in an unusual way")
+            raise UnreadableArtifactError("a blob is missing from the image or has a nonstandard name")
         return blob
 
     def read_document(self, name: str) -> bytes:
         if (data := self.find_blob(name).data) is None:
-            raise UnreadableArtifactError(
-                "one of its parts should be a small, uncompressed document, but is not"
-            )
+            raise UnreadableArtifactError("a manifest or configuration is not a small, uncompressed document")
         return data
 
     def fetch(self, descriptor: Descriptor) -> bytes:
@@ -109,7 +111,7 @@ def blob_name(digest: str) -> str:
     return "blobs/" + digest.replace(":", "/")
 
 
-def _read_blob(chunks: Iterator[bytes], size: int, found: FileCollector) -> _Blob:
+def _read_blob(chunks: Iterator[bytes], size: int, collector: FileCollector) -> _Blob:
     def hash_on_the_way(chunks: Iterable[bytes], digest: "hashlib._Hash") -> Iterator[bytes]:
         for chunk in chunks:
             digest.update(chunk)
@@ -117,15 +119,18 @@ def _read_blob(chunks: Iterator[bytes], size: int, found: FileCollector) -> _Blo
 
     digest, diff_id = hashlib.sha256(), hashlib.sha256()
     packed = BoundedStream(hash_on_the_way(chunks, digest))
-    compression, layer, data = find_packing(packed.peek(BLOCK)), None, None
-    unpacked = unpack(packed.read_parts(size), found.budget)
+    compression, layer, data = find_compression(packed.peek(BLOCK)), None, None
+    unpacked = unpack(packed.read_parts(size), collector.budget)
     inner = BoundedStream(hash_on_the_way(unpacked, diff_id) if compression else unpacked)
     head = inner.peek(BLOCK)
-    if find_packing(head) or _SKIPPABLE_ZSTD_FRAME.match(head):
-        raise UnreadableArtifactError("one of its parts is compressed in a way that only some runtimes undo")
+    if find_compression(head) or _SKIPPABLE_ZSTD_FRAME.match(head):
+        raise UnreadableArtifactError("a blob is compressed in a way that only some runtimes can decompress")
     if is_tar(head) or (head and not any(head)):  # Builders write empty layers, which are all zeros.
         files = FileCollector(
-            ArchiveFormat.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests
+            ArchiveFormat.IMAGE,
+            collector.budget,
+            collector.sought,
+            with_git_digests=collector.with_git_digests,
         )
         layer = read_layer(inner, files)
     elif not compression and size <= image_parser.MAX_MANIFEST_BYTES:
@@ -143,28 +148,33 @@ def _read_blob(chunks: Iterator[bytes], size: int, found: FileCollector) -> _Blo
     )
 
 
-def read_image(stream: BoundedStream, found: FileCollector) -> None:
-    """Add the files that a container sees, and the settings with which it starts."""
-    saved = _SavedImage(stream, found)
+def read_image(stream: BoundedStream, collector: FileCollector) -> None:
+    """Add the files that a container would see, and the image's settings, to the collector.
+
+    Raises:
+        NotAnImageError: The tar is not a saved image.
+        UnreadableArtifactError: The image is corrupt, or runtimes could interpret it in different ways.
+    """
+    saved = _SavedImage(stream, collector)
     try:
-        configuration, layers = _choose_image(saved, found.settings)
+        configuration, layers = _choose_image(saved, collector.settings)
     except ImageError as error:
         raise UnreadableArtifactError(error.reason) from None
     labels = {f"label {name}": text for name, text in configuration.labels.items()}
-    found.settings |= configuration.settings | labels
+    collector.settings |= configuration.settings | labels
     if configuration.platform:
-        found.settings["Platform"] = configuration.platform
+        collector.settings["Platform"] = configuration.platform
     if image_parser.ARTIFACT_TYPE in configuration.settings:
-        _add_artifact(layers, found)
+        _add_artifact(layers, collector)
         return
     # A runtime that already has a layer with a declared diff ID uses that layer, and not the one in the tar.
     if configuration.diff_ids != tuple(blob.diff_id for blob in layers):
-        raise UnreadableArtifactError("its layers do not have the digests that its configuration declares")
+        raise UnreadableArtifactError("the layers do not have the digests that the configuration declares")
     listed_modes = dict[str, str]()
     for blob in layers:
         if blob.layer is None:
-            raise UnreadableArtifactError("one of its layers is not a tar archive")
-        stack_layer(blob.layer, found, listed_modes)
+            raise UnreadableArtifactError("a layer of the image is not a tar archive")
+        stack_layer(blob.layer, collector, listed_modes)
 
 
 def _choose_image(saved: _SavedImage, settings: dict[str, str]) -> tuple[Configuration, list[_Blob]]:
@@ -179,7 +189,7 @@ def _choose_image(saved: _SavedImage, settings: dict[str, str]) -> tuple[Configu
         # Without manifest.json, Docker loads its oldest format.
         has_oldest_format = any(name == "repositories" or name.endswith("/json") for name in saved.blobs)
         if (docker or has_oldest_format) and not (docker and _is_same_image(docker, platform)):
-            raise UnreadableArtifactError("its two manifests disagree, so that runtimes see different images")
+            raise UnreadableArtifactError("the two manifests disagree, so runtimes may load different images")
     elif docker:
         configuration, layers = image_parser.read_configuration(docker[0]), docker[1]
     else:
@@ -206,9 +216,7 @@ def _read_index(saved: _SavedImage, names: set[str]) -> Platform:
         data, media_type = image_parser.fetch_checked(entries[0], saved.fetch), entries[0].media_type
     image = image_parser.read_image(data, media_type, saved.fetch)
     if len(image.platforms) != 1:
-        raise UnreadableArtifactError(
-            f"it holds {len(image.platforms)} images, and this program compares one"
-        )
+        raise UnreadableArtifactError(f"the file contains {len(image.platforms)} images instead of one")
     statements = {statement.digest for statement in image.attestations}  # Docker omits those it never pulled.
     if not all(blob.is_statement for blob in saved.blobs.values() if blob.digest in statements):
         raise UnreadableArtifactError(image_parser.FALSE_ATTESTATION)
@@ -223,11 +231,9 @@ def _find_layer(saved: _SavedImage, layer: Descriptor) -> _Blob:
     blob = saved.find_blob(blob_name(layer.digest))
     compression = image_parser.LAYER_COMPRESSIONS.get(layer.media_type, blob.compression)
     if (blob.size, blob.compression) != (layer.size, compression):
-        raise UnreadableArtifactError("one of its layers does not have the declared size and compression")
+        raise UnreadableArtifactError("a layer does not have the declared size and compression")
     if any(name.startswith(_LAZY_PULLING) for name, _ in layer.annotations):
-        raise UnreadableArtifactError(
-            "one of its layers has a second list of files, which some runtimes use instead"
-        )
+        raise UnreadableArtifactError("a layer has a second list of files, which some runtimes use instead")
     return blob
 
 
@@ -236,52 +242,54 @@ def _read_docker_manifest(saved: _SavedImage, names: set[str]) -> tuple[bytes, l
     if not isinstance(images, list):
         raise NotAnImageError
     if len(images) != 1:
-        raise UnreadableArtifactError(f"it holds {len(images)} images, and this program compares one")
+        raise UnreadableArtifactError(f"the file contains {len(images)} images instead of one")
     image = image_parser.read_object(images[0], "Config", "Layers", "RepoTags", "LayerSources")
     for source in image_parser.read_object(image.get("LayerSources") or {}).values():
-        image_parser.read_descriptor(source)  # This refuses a layer that is on another server.
+        image_parser.read_descriptor(source)  # This rejects a layer that is on another server.
     names.update(image_parser.read_strings(image.get("RepoTags") or []))
     layers = [*map(saved.find_blob, image_parser.read_strings(image.get("Layers") or []))]
     return saved.read_document(str(image.get("Config"))), layers
 
 
-def _add_artifact(layers: Sequence[_Blob], found: FileCollector) -> None:
-    """Add the blobs of an artifact side by side: its tools pick one by media type, and do not stack them."""
+def _add_artifact(layers: Sequence[_Blob], collector: FileCollector) -> None:
+    """Add the blobs of an OCI artifact side by side. Tools select one by media type and do not stack them."""
     for number, blob in enumerate(layers, 1):
         if blob.data is not None:
-            found.add_file(f"layer {number}", blob.size, [blob.data])
+            collector.add_file(f"layer {number}", blob.size, [blob.data])
             continue
         if blob.layer is None or blob.layer.whiteouts or blob.layer.opaque_directories:
-            raise UnreadableArtifactError("one of its layers is neither a plain tar archive nor a small file")
+            raise UnreadableArtifactError("a layer is neither a plain tar archive nor a small file")
         directory = f"layer {number}" if len(layers) > 1 else ""
-        for name in blob.layer.found.files:
-            copy_file(blob.layer.found, name, found, join(directory, name))
-        found.directories |= {
-            join(directory, name).rstrip("/"): mode for name, mode in blob.layer.found.directories.items()
+        for name in blob.layer.collector.files:
+            copy_file(blob.layer.collector, name, collector, join(directory, name))
+        collector.directories |= {
+            join(directory, name).rstrip("/"): mode for name, mode in blob.layer.collector.directories.items()
         }
-        copy_observations(blob.layer.found, found)
+        copy_observations(blob.layer.collector, collector)
 
 
-def check_is_no_image(stream: BoundedStream, found: FileCollector) -> None:
-    """Refuse a tar that was read as a plain archive if a runtime could load an image from it.
+def check_is_no_image(stream: BoundedStream, collector: FileCollector) -> None:
+    """Reject a tar that was read as a plain archive if a container runtime could load an image from it.
 
     Runtimes ignore additional files, so one such file would otherwise keep the layers from being inspected.
     """
-    names = found.files.keys()
+    names = collector.files.keys()
     has_layout = "oci-layout" in names or (
         "index.json" in names and any(name.partition("/")[0] == "blobs" for name in names)
     )
     has_oldest_format = "repositories" in names or any(map(_OLDEST_FORMAT.fullmatch, names))
-    if has_layout or has_oldest_format or ("manifest.json" in names and _has_docker_manifest(stream, found)):
-        raise UnreadableArtifactError(
-            "runtimes can load an image from it, but it is not laid out like a saved image"
-        )
+    if (
+        has_layout
+        or has_oldest_format
+        or ("manifest.json" in names and _has_docker_manifest(stream, collector))
+    ):
+        raise UnreadableArtifactError("runtimes can load an image from the file, but its layout is unusual")
 
 
-def _has_docker_manifest(stream: BoundedStream, found: FileCollector) -> bool:
-    """Return whether ``manifest.json`` could be a list. In web applications, it is an object."""
+def _has_docker_manifest(stream: BoundedStream, collector: FileCollector) -> bool:
+    """Return whether ``manifest.json`` could be a JSON list, like Docker's. In a web app, it is an object."""
     for entry in read_entries(stream):
-        if found.read_name(entry.name) == "manifest.json":
+        if collector.read_name(entry.name) == "manifest.json":
             starts = (chunk.lstrip()[:1] for chunk in stream.read_parts(entry.size))
             if not entry.is_file or next(filter(None, starts), b"") == b"[":
                 return True

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bytes of an artifact, read once from front to back, unpacked on the way, and never more than allowed."""
+"""Streams and decompresses the bytes of an artifact, with limits that stop decompression bombs."""
 
 import bz2
 import lzma
@@ -18,32 +18,35 @@ MAX_NAME_CHARS: Final = 4096
 MAX_NAMES_BYTES: Final = 12 << 20
 MAX_TEXT_BYTES: Final = 1 << 20
 MAX_TEXTS_BYTES: Final = 8 << 20
-"""All together, as for names."""
+"""The limit for the retained text of all files together. ``MAX_TEXT_BYTES`` is the limit for one file."""
 MAX_UNPACKED_BYTES: Final = 256 << 20
-"""Unpacked, all layers together; beyond it, so many times the packed size:"""
+"""The base limit for all decompressed data. ``MAX_UNPACKED_TIMES`` times the artifact's size is added."""
 MAX_UNPACKED_TIMES: Final = 30
-_MAX_XZ_MEMORY: Final = 96 << 20  # the strongest usual setting, xz -9, needs 65 MiB
-_MAX_ZSTD_WINDOW_BITS: Final = 26  # 64 MiB; the strongest usual setting, zstd -19, needs 8
+_MAX_XZ_MEMORY: Final = 96 << 20  # The highest common setting, xz -9, needs 65 MiB.
+_MAX_ZSTD_WINDOW_BITS: Final = 26  # This allows 64 MiB. The highest common setting, zstd -19, needs 8 MiB.
 _CHUNK: Final = 256 << 10
 _MAGIC_BYTES: Final = 6
-_PACKINGS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
-_ZSTD_NOTE: Final = b"\x50\x2a\x4d\x18"
-"""A frame that zstd skips: podman ends a layer with its index in some."""
+_COMPRESSIONS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
+_ZSTD_SKIPPABLE: Final = b"\x50\x2a\x4d\x18"
+"""The magic number of a skippable zstd frame. Podman appends a layer's index in such frames."""
 
 
 class UnreadableArtifactError(Exception):
-    """Why an artifact was not read to its end: a clause about "it"."""
+    """An artifact cannot be read completely. The message is a lowercase clause that is shown in a finding."""
 
 
 class AmbiguousArchiveError(UnreadableArtifactError):
     """Installers could read the archive in different ways, so no list of its files can be trusted."""
 
     def __init__(self, reason: str) -> None:
-        super().__init__(f"{reason}. Reject it, and ask for a new archive made with a standard tool")
+        super().__init__(f"{reason}. Reject the release, and ask for a new archive made with a standard tool")
 
 
 class ResourceBudget:
-    """What reading one artifact may still take; ``seconds`` are of CPU time."""
+    """Tracks the CPU time, bytes, and files that reading one artifact may still consume.
+
+    The ``spend`` methods and ``check_time`` raise ``UnreadableArtifactError`` when a limit is exceeded.
+    """
 
     def __init__(self, packed_bytes: int, seconds: float) -> None:
         self._until = time.process_time() + seconds
@@ -51,40 +54,42 @@ class ResourceBudget:
         self._bytes = self._max_bytes = MAX_UNPACKED_BYTES + MAX_UNPACKED_TIMES * packed_bytes
 
     def spend(self, count: int) -> None:
-        """Pay for unpacked bytes."""
+        """Charge ``count`` decompressed bytes to the budget, and check the time limit."""
         self._bytes -= count
         if self._bytes < 0:
-            raise UnreadableArtifactError(f"it unpacks to more than {self._max_bytes / 1e9:.1f} GB")
+            raise UnreadableArtifactError(f"the unpacked size exceeds {self._max_bytes / 1e9:.1f} GB")
         self.check_time()
 
     def check_time(self) -> None:
         if time.process_time() > self._until:
-            raise UnreadableArtifactError("reading it takes too long")
+            raise UnreadableArtifactError("the reader ran out of time")
 
     def spend_name(self, text: str) -> None:
+        """Charge a file name, link target, or similar string to the budget."""
         self._name_bytes -= len(text.encode())
         if self._name_bytes < 0 or len(text) > MAX_NAME_CHARS:
-            raise UnreadableArtifactError("its names are longer than any honest ones")
+            raise UnreadableArtifactError("the file names in the archive are too long")
 
     def has_room_for_text(self, size: int) -> bool:
-        """Return whether a text may be kept, and take its room."""
+        """Reserve ``size`` bytes for retaining the text of a file, and return whether they were available."""
         if size > min(MAX_TEXT_BYTES, self._text_bytes):
             return False
         self._text_bytes -= size
         return True
 
     def spend_file(self) -> None:
+        """Charge one file, link, or directory to the budget."""
         self._files -= 1
         if self._files < 0:
-            raise UnreadableArtifactError(f"it has more than {MAX_FILES} files")
+            raise UnreadableArtifactError(f"the archive has more than {MAX_FILES} files")
 
 
 def read_part(descriptor: int, start: int, size: int) -> Iterator[bytes]:
-    """Yield a stretch of the artifact."""
+    """Yield ``size`` bytes of a file in chunks, beginning at the offset ``start``."""
     while size > 0:
         data = os.pread(descriptor, min(_CHUNK, size), start)
         if not data:
-            raise UnreadableArtifactError("it is cut off")
+            raise UnreadableArtifactError("the file is truncated")
         start, size = start + len(data), size - len(data)
         yield data
 
@@ -100,7 +105,7 @@ class _Decompressor(Protocol):
 
 
 class _Deflate:
-    """Deflated data, read as ``bz2`` and ``lzma`` read theirs."""
+    """Adapts a zlib decompressor to the interface of the ``bz2`` and ``lzma`` decompressors."""
 
     def __init__(self, window_bits: int) -> None:
         self._inner = zlib.decompressobj(window_bits)
@@ -123,27 +128,27 @@ class _Deflate:
 
 @cache
 def load_zstd() -> ModuleType | None:
-    """Return the module that reads zstd, which is Python's own since 3.14; None if it is not installed."""
+    """Return the zstd module, or None if it is not installed. It is built into Python 3.14 and later."""
     try:
         return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     except ImportError:
         return None
 
 
-def find_packing(head: bytes) -> str:
-    """Return the usual ending of a file that begins so, such as ``.gz``; empty if it is not packed."""
-    return next((ending for magic, ending in _PACKINGS.items() if head.startswith(magic)), "")
+def find_compression(head: bytes) -> str:
+    """Return the extension of the compression format that ``head`` indicates, such as ``.gz``, or ``""``."""
+    return next((ending for magic, ending in _COMPRESSIONS.items() if head.startswith(magic)), "")
 
 
-def _decompressor(packing: str) -> _Decompressor:
-    if packing == ".gz":
+def _decompressor(compression: str) -> _Decompressor:
+    if compression == ".gz":
         return _Deflate(31)
-    if packing == ".bz2":
+    if compression == ".bz2":
         return bz2.BZ2Decompressor()
-    if packing == ".xz":
+    if compression == ".xz":
         return lzma.LZMADecompressor(lzma.FORMAT_XZ, _MAX_XZ_MEMORY)
     if (zstd := load_zstd()) is None:
-        raise UnreadableArtifactError("it is packed with zstd; to read that, install quorumseal[agent]")
+        raise UnreadableArtifactError("zstd support is not installed. Install quorumseal[agent]")
     limits = {zstd.DecompressionParameter.window_log_max: _MAX_ZSTD_WINDOW_BITS}
     decompressor: _Decompressor = zstd.ZstdDecompressor(options=limits)
     return decompressor
@@ -152,43 +157,41 @@ def _decompressor(packing: str) -> _Decompressor:
 def unpack(
     packed: Iterator[bytes], budget: ResourceBudget, *, single_stream: bool = False
 ) -> Iterator[bytes]:
-    """Yield what is packed with gzip, bzip2, xz or zstd; anything else as it is.
+    """Decompress gzip, bzip2, xz, or zstd data in chunks. Any other data is yielded unchanged.
 
-    ``single_stream`` refuses concatenated streams.  Some installers stop after the first stream without an
+    ``single_stream`` rejects concatenated streams. Some installers stop after the first stream without an
     error, which would silently leave out the remaining files.
     """
     data = next(packed, b"")
-    packing = find_packing(data)
-    if not packing:
+    compression = find_compression(data)
+    if not compression:
         while data:
             budget.spend(len(data))
             yield data
             data = next(packed, b"")
         return
     while True:
-        decompressor = _decompressor(packing)
+        decompressor = _decompressor(compression)
         yield from inflate(decompressor, data, packed, budget)
         data = decompressor.unused_data.lstrip(b"\0")
         while len(data) < _MAGIC_BYTES and (more := next(packed, b"")):
             data = (data + more).lstrip(b"\0")
         if not data:
             return
-        # Some installers read on here, some stop, and pip may take the whole for a zip.
-        if packing != (".zst" if data.startswith(_ZSTD_NOTE) else find_packing(data)):
-            raise AmbiguousArchiveError("something else follows its end")
+        # Some installers read the trailing data, others ignore it, and pip may treat the whole file as a zip.
+        if compression != (".zst" if data.startswith(_ZSTD_SKIPPABLE) else find_compression(data)):
+            raise AmbiguousArchiveError("there is extra data after the end of the compressed stream")
         if single_stream:
-            raise AmbiguousArchiveError(
-                "it has several compressed streams, and some installers read only one"
-            )
+            raise AmbiguousArchiveError("there are several compressed streams, but some installers read one")
 
 
 def inflate(
     decompressor: _Decompressor, data: bytes, packed: Iterator[bytes], budget: ResourceBudget
 ) -> Iterator[bytes]:
-    """Yield what one packed stream holds."""
+    """Decompress one stream, which begins with ``data`` and continues in ``packed``."""
     while not decompressor.eof:
         if decompressor.needs_input and not data and not (data := next(packed, b"")):
-            raise UnreadableArtifactError("it is cut off")
+            raise UnreadableArtifactError("the compressed data is truncated")
         unpacked = decompressor.decompress(data, _CHUNK)
         data = b""
         budget.spend(len(unpacked))
@@ -197,15 +200,18 @@ def inflate(
 
 
 def inflate_raw(packed: Iterator[bytes], budget: ResourceBudget) -> Iterator[bytes]:
-    """Yield a deflated file of a zip.  A streaming reader would take leftover bytes for the next file."""
+    """Decompress a deflated zip member.
+
+    Leftover bytes are rejected, because a streaming reader would interpret them as the next file.
+    """
     decompressor = _Deflate(-15)
     yield from inflate(decompressor, b"", packed, budget)
     if decompressor.unused_data or any(packed):
-        raise AmbiguousArchiveError("it has data hidden behind the end of a compressed file")
+        raise AmbiguousArchiveError("the archive has hidden data after the end of a compressed file")
 
 
 class BoundedStream:
-    """Bytes that are read once, in pieces of any size."""
+    """A forward-only byte stream over an iterator of chunks, which buffers only what has been requested."""
 
     def __init__(self, chunks: Iterator[bytes]) -> None:
         self._chunks = chunks
@@ -213,13 +219,13 @@ class BoundedStream:
         self.position = 0
 
     def peek(self, size: int) -> bytes:
-        """Return the next ``size`` bytes, or fewer at the end, and leave them there."""
+        """Return the next ``size`` bytes, or fewer if the stream ends first, without consuming them."""
         while len(self._ready) < size and (data := next(self._chunks, b"")):
             self._ready = memoryview(bytes(self._ready) + data)
         return bytes(self._ready[:size])
 
     def read_up_to(self, size: int) -> memoryview:
-        """Return some bytes, at most ``size``; none at the end."""
+        """Consume and return at most ``size`` bytes. The result is empty only at the end of the stream."""
         if not self._ready:
             self._ready = memoryview(next(self._chunks, b""))
         data, self._ready = self._ready[:size], self._ready[size:]
@@ -227,7 +233,7 @@ class BoundedStream:
         return data
 
     def read(self, size: int) -> bytes:
-        """Return ``size`` bytes, or fewer at the end."""
+        """Consume and return ``size`` bytes, or fewer if the stream ends first."""
         if len(self._ready) >= size:
             return bytes(self.read_up_to(size))
         parts = []
@@ -237,10 +243,10 @@ class BoundedStream:
         return b"".join(parts)
 
     def read_parts(self, size: int) -> Iterator[bytes]:
-        """Yield exactly ``size`` bytes."""
+        """Yield exactly ``size`` bytes in chunks, or raise ``UnreadableArtifactError`` if there are fewer."""
         while size > 0:
             data = self.read_up_to(size)
             if not data:
-                raise UnreadableArtifactError("it is cut off")
+                raise UnreadableArtifactError("the archive is truncated")
             size -= len(data)
             yield bytes(data)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Collects what is inside an artifact while it is read."""
+"""Collects the files that an archive reader finds, and applies the checks that all archive formats share."""
 
 import hashlib
 import re
@@ -13,7 +13,7 @@ from quorumseal_addons.inspect.formats.decompression import (
     ResourceBudget,
     UnreadableArtifactError,
 )
-from quorumseal_addons.inspect.formats.install_metadata import decides_what_runs
+from quorumseal_addons.inspect.formats.install_metadata import is_install_metadata
 from quorumseal_addons.inspect.formats.source_code import MAX_ADDRESSES, CodeFacts, is_code, is_test
 
 _HEAD_BYTES: Final = 80
@@ -24,11 +24,11 @@ _PROGRAMS: Final = re.compile(
     rb"|MZ.{58}|dex\n|BC\xc0\xde|..\r\r\n|!<arch>\n",
     re.DOTALL,
 )
-"""Machine code and byte code.  A Java class is none: every jar is full of them."""
+"""The magic numbers of machine code and bytecode. Java classes are excluded because every jar has many."""
 
 
 class FileSelection:
-    """Files whose contents are wanted, wherever they stand.  An earlier reading has found their digests."""
+    """The files whose contents a diff needs, identified by the digests and sizes in an earlier inventory."""
 
     def __init__(self, files: Iterable[ContainedFile] = ()) -> None:
         self._digests = {file.digest: file.size for file in files if not file.link}
@@ -36,12 +36,13 @@ class FileSelection:
         self.found = dict[str, bytes]()
 
     def offer(self, digest: str, content: bytes) -> None:
+        """Store ``content`` if its digest and size are those of a selected file."""
         if self._digests.get(digest) == len(content):
             self.found[digest] = content
 
 
 class FileCollector:
-    """The files that were read so far, by name."""
+    """Accumulates the data for an ``Inventory`` while an artifact is being read."""
 
     def __init__(
         self,
@@ -68,11 +69,15 @@ class FileCollector:
 
     @property
     def in_system(self) -> bool:
-        """Whether names are places on a computer, where links may lead anywhere."""
+        """Whether names are paths from the root of a file system, in which links may point anywhere."""
         return self.format in (ArchiveFormat.DEBIAN, ArchiveFormat.IMAGE)
 
     def read_name(self, raw: bytes | str) -> str:
-        """Return a name as a path below the directory of the artifact; empty for that directory, or one outside."""
+        """Validate an entry's name, and return it as a normalized path relative to the archive's root.
+
+        The result is empty for the root itself. It is also empty for a path that escapes the root (path
+        traversal), which is recorded in ``outside``.
+        """
         text = raw if isinstance(raw, str) else decode_name(raw)
         self.budget.spend_name(text)
         parts = [part for part in text.split("/") if part not in ("", ".")]
@@ -80,13 +85,13 @@ class FileCollector:
             self.outside.add(text)
             return ""
         name = "/".join(parts)
-        # For pip, and on Windows, a backslash ends a directory's name.
+        # pip and Windows treat a backslash as a directory separator, but other installers do not.
         if ("\\" in text and not self.in_system) or not self._is_canonical(text, name):
-            raise AmbiguousArchiveError("it has a name that installers read differently")
+            raise AmbiguousArchiveError("the archive has a file name that installers interpret differently")
         return name
 
     def _is_canonical(self, text: str, name: str) -> bool:
-        """Return whether a name is spelled in the one way that all installers take for ``name``.
+        """Return whether ``text`` is a spelling of ``name`` that all installers interpret in the same way.
 
         For example, Java does not find a class that is stored as ``a/./B.class`` or ``./a/B.class``.
         """
@@ -97,32 +102,33 @@ class FileCollector:
         return text.removesuffix("/") in (name, f"./{name}", f"/{name}") if name else text in (".", "./", "/")
 
     def add_directory(self, name: str, mode: str) -> None:
+        """Add a directory. A directory may be listed several times, but only with the same mode."""
         self.budget.spend_file()
         if self.directories.setdefault(name, mode) != mode:
-            raise AmbiguousArchiveError("it has two modes for one directory")
+            raise AmbiguousArchiveError("the archive has two different modes for one directory")
 
     def check_tree(self) -> None:
-        """Refuse a file or link that is also a directory.
+        """Reject an archive in which a file or link has the same name as a directory.
 
         npm replaces such a file with the directory, and pip writes through such a link, over any other file.
         """
         names = sorted([*self.files, *self.directories])
         if any(name in self.directories or has_contents(name, names) for name in self.files):
-            raise AmbiguousArchiveError("it has a file or link that is also a directory")
+            raise AmbiguousArchiveError("the archive has a file or link that is also a directory")
 
     def add_file(
         self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False, mode: str = ""
     ) -> None:
-        """Read a file, and keep its text if it decides what runs."""
+        """Hash and scan a regular file, and retain its text if it is installation metadata."""
         self.budget.spend_file()
-        decides = decides_what_runs(name, in_system=self.in_system)
-        keeps_text = decides and self.budget.has_room_for_text(size)
-        is_kept = keeps_text or size in self.sought.sizes
+        is_metadata = is_install_metadata(name, in_system=self.in_system)
+        keeps_text = is_metadata and self.budget.has_room_for_text(size)
+        needs_contents = keeps_text or size in self.sought.sizes
         digest, text, facts = hashlib.sha256(), b"", CodeFacts(self.abilities)
         git_digest = None
         if self.with_git_digests:
             git_digest = hashlib.sha1(b"blob %d\0" % size, usedforsecurity=False)
-        # The reading for a diff skips only the analysis of code, so that it accepts what the first one did.
+        # The second pass, for a diff, skips only the code analysis, so it accepts the same archives.
         code, head, read = is_code(name) and not self.sought.sizes, b"", 0
         for data in chunks:
             head += data[: _HEAD_BYTES - len(head)]
@@ -132,10 +138,10 @@ class FileCollector:
                 facts.learn(data)
             if git_digest:
                 git_digest.update(data)
-            if is_kept:
+            if needs_contents:
                 text += data
         if read != size:
-            raise UnreadableArtifactError("one of its files has another size than it says")
+            raise UnreadableArtifactError("a file in the archive does not have its declared size")
         self.add(
             name,
             ContainedFile(
@@ -151,45 +157,46 @@ class FileCollector:
         )
         if len(self.addresses) < MAX_ADDRESSES and not is_test(name):
             self.addresses |= facts.addresses
-        if is_kept:
+        if needs_contents:
             self.sought.offer(digest.hexdigest(), text)
         if keeps_text:
-            self.texts[name] = text.decode("utf-8", "replace").removeprefix("\ufeff")  # as npm does
-        elif decides:
+            self.texts[name] = text.decode("utf-8", "replace").removeprefix("\ufeff")  # npm skips a BOM too.
+        elif is_metadata:
             self.unread.add(name)
 
     def add_link(self, name: str, target: str, *, mode: str = "") -> None:
-        """Add a symbolic link, a device or a pipe."""
+        """Add a symbolic link, a device, or a pipe."""
         self.budget.spend_file()
         self.check_link(name, target)
         digest = hashlib.sha256(target.encode()).hexdigest()
         self.add(name, ContainedFile(size=0, digest=digest, link=target, mode=mode))
-        if name.startswith("DEBIAN/") if self.in_system else decides_what_runs(name, in_system=False):
-            self.unread.add(name)  # an installer follows it, to a file whose text was not kept
+        if name.startswith("DEBIAN/") if self.in_system else is_install_metadata(name, in_system=False):
+            self.unread.add(name)  # An installer follows the link to a file whose text was not retained.
 
     def check_link(self, name: str, target: str) -> None:
+        """Record a symbolic link in ``outside`` if its target escapes the archive's root."""
         self.budget.spend_name(target)
         if not self.in_system and _leaves_directory(name, target):
             self.outside.add(f"{name} -> {target}")
 
-    def add_same_file(self, name: str, target: str, *, mode: str) -> None:
-        """Add a hard link: a second name of an earlier file."""
+    def add_hard_link(self, name: str, target: str, *, mode: str) -> None:
+        """Add a hard link to ``target``, which must be a regular file that came earlier in the archive."""
         self.budget.spend_file()
         file = self.files.get(target)
         if file is None or file.link:
-            raise AmbiguousArchiveError("it has a hard link to something other than one of its files")
+            raise AmbiguousArchiveError("a hard link points to something other than a file in the archive")
         # dpkg and container runtimes apply the link's mode to the shared file, and tar ignores it.
         if mode != file.mode.removesuffix(_HARD_LINK):
-            raise AmbiguousArchiveError("it has a hard link with a different mode than its file")
+            raise AmbiguousArchiveError("a hard link has a different mode than the file that it points to")
         # npm skips hard links, so replacing a file with one removes the file.
         self.add(name, replace(file, mode=mode + _HARD_LINK))
         if target in self.texts:
             self.texts[name] = self.texts[target]
-        elif decides_what_runs(name, in_system=self.in_system):
+        elif is_install_metadata(name, in_system=self.in_system):
             self.unread.add(name)
 
     def add(self, name: str, file: ContainedFile) -> None:
-        """Add a file; the last one of a name counts, as for every installer that takes such archives."""
+        """Add a file. A duplicate name is recorded, and the last file wins, as it does in installers."""
         if name in self.files:
             self.duplicates.add(name)
             self.remove(name)
@@ -202,15 +209,15 @@ class FileCollector:
 
 
 def decode_name(raw: bytes) -> str:
-    """Return a name or a link's target.  Escaping invalid bytes would give two names the same spelling."""
+    """Decode a name or link target as strict UTF-8. Escaping invalid bytes could make two names equal."""
     try:
         return raw.decode()
     except UnicodeDecodeError:
-        raise AmbiguousArchiveError("it has a name that is not valid UTF-8") from None
+        raise AmbiguousArchiveError("the archive has a file name that is not valid UTF-8") from None
 
 
 def _is_outside(name: str) -> bool:
-    """Whether a name leaves the directory, on Windows too."""
+    """Return whether a name is absolute, or escapes the archive's root when it is read as a Windows path."""
     return ".." in name.split("\\") or _ROOT.match(name) is not None
 
 

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files whose texts decide what runs by itself, or what else is fetched."""
+"""Identifies installation metadata: the files that control what runs automatically or what is downloaded.
+
+Examples are package.json, setup.py, and cron jobs. An inventory retains the text of these files.
+"""
 
 import re
 from typing import Final
 
-from quorumseal_addons.inspect.installers.linux_system import find_start_time
+from quorumseal_addons.inspect.installers.linux_system import find_trigger
 
-_DECIDING: Final = re.compile(
+_METADATA_FILE: Final = re.compile(
     r"""
     (?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/(?:package\.json|binding\.gyp)  # npm runs their scripts
     | (?:[^/]+/)?(?:package\.json|binding\.gyp|package-lock\.json|npm-shrinkwrap\.json)
@@ -21,11 +24,12 @@ _DECIDING: Final = re.compile(
 )
 
 
-def decides_what_runs(name: str, *, in_system: bool) -> bool:
-    """Return whether a program acts on a file by itself.
+def is_install_metadata(name: str, *, in_system: bool) -> bool:
+    """Return whether an installer or the operating system acts on the named file automatically.
 
-    With ``in_system``, names are places on a computer: there its own programs count, and not npm.
+    If ``in_system`` is true, the name is a path in a Debian package or an image. Only the files that dpkg or
+    the operating system acts on count there, and not those of package managers such as npm.
     """
     if in_system:
-        return name.startswith("DEBIAN/") or find_start_time(name) != ""
-    return _DECIDING.fullmatch(name) is not None or find_start_time(name) != ""
+        return name.startswith("DEBIAN/") or find_trigger(name) != ""
+    return _METADATA_FILE.fullmatch(name) is not None or find_trigger(name) != ""

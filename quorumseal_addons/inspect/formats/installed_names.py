@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The names under which the files of an archive are compared with those of the previous release.
+"""Determines the names under which the files of an archive are compared with those of the previous release.
 
 Every name that is shortened could hide a move: the diff would show a file as unchanged although the installer
-now puts it somewhere else, or nowhere.  Only two things are therefore left out.  One is a directory that
-contains the whole archive, which is compared separately.  The other is the version in the names of a wheel's
+now puts it somewhere else, or nowhere. Only two things are therefore left out. One is a directory that
+contains the whole archive, which is compared separately. The other is the version in the names of a wheel's
 own ``.dist-info`` and ``.data`` directories.
 """
 
@@ -20,37 +20,35 @@ _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.D
 _WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|headers|data)/)?(.*)", re.DOTALL)
 _SCHEME_DIRECTORIES: Final = {"scripts": "bin/", "headers": "headers/"}
 _PLAIN_DATA_DIRECTORIES: Final = ("share/", "etc/")
-"""No installation scheme puts libraries, scripts or headers below these directories of an environment."""
+"""No installation scheme puts libraries, scripts, or headers below these directories of an environment."""
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
     "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff"
     "\u061c\u115f\u1160\u3164\uffa0]"
 )
-"""Control characters, spaces without width, and what turns text around; other languages need joiners."""
+"""Matches control, zero-width, and bidirectional characters, except the joiners that some languages need."""
 
 
 def find_top_directory(files: Collection[str], directories: Iterable[str]) -> str:
-    """Return the directory that contains every entry, which pip, uv and npm remove; empty if there is none."""
+    """Return the directory that contains every entry, or ``""``. pip, uv, and npm strip this directory."""
     tops = {name.partition("/")[0] for name in (*files, *directories) if name}
     return tops.pop() if len(tops) == 1 and tops.isdisjoint(files) else ""
 
 
 def check_npm_layout(files: Collection[str], top_directory: str) -> None:
-    """Refuse an npm package with several top-level entries.
+    """Reject an npm package with several top-level entries.
 
     npm merges all top-level directories and drops all top-level files, while other programs keep them.
     """
     if not top_directory and any(map(_NPM_FILE.fullmatch, files)):
-        raise AmbiguousArchiveError(
-            "it has a package.json, but its files are not all in one top-level directory"
-        )
+        raise AmbiguousArchiveError("the files of the npm package are not all in one top-level directory")
 
 
 def check_wheel_layout(files: Collection[str]) -> None:
-    """Refuse a wheel with a ``.dist-info`` or ``.data`` directory other than its own.
+    """Reject a wheel with a ``.dist-info`` or ``.data`` directory other than its own.
 
-    pip installs from any directory whose name ends in ``.data``, and uv only from the wheel's own.  Such a
+    pip installs from any directory whose name ends in ``.data``, and uv only from the wheel's own. Such a
     directory inside ``purelib`` or ``platlib`` would be merged with the wheel's own during the installation.
     """
     directories = {match[0] for match in map(_WHEEL_DIRECTORY.match, files) if match}
@@ -58,20 +56,19 @@ def check_wheel_layout(files: Collection[str]) -> None:
     libraries = filter(None, map(_WHEEL_LIBRARY.fullmatch, files))
     is_nested = any(_WHEEL_DIRECTORY.match(library[1]) for library in libraries)
     if is_nested or len(stems) > 1 or any(f"{stem}.dist-info" not in directories for stem in stems):
-        raise AmbiguousArchiveError(
-            "it has a .data or .dist-info directory that does not belong to the wheel"
-        )
+        raise AmbiguousArchiveError("a .data or .dist-info directory does not belong to the wheel")
 
 
 def without_wheel_version(name: str) -> str:
+    """Remove the version from the ``.dist-info`` or ``.data`` directory at the start of a path."""
     return _WHEEL_DIRECTORY.sub(r"\1\2", name)
 
 
 def find_wheel_collisions(files: Iterable[str]) -> set[str]:
-    """Return the places to which a wheel can install two files, so that their order decides which stays.
+    """Return the paths where a wheel could install two files, so that one would overwrite the other.
 
     A wheel's ``data`` directory is the root of the environment, which contains the directories for libraries,
-    scripts and headers.  Their locations depend on the platform and the installer's options, so a data file
+    scripts, and headers. Their locations depend on the platform and the installer's options, so a data file
     counts as a collision if its path merely ends with the path of such a file.
     """
     places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
@@ -86,8 +83,8 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     return collisions
 
 
-def find_twins(names: Iterable[str], deciding: Iterable[str]) -> set[str]:
-    """Return files whose names a Mac or Windows takes for that of one of the ``deciding`` files."""
+def find_case_collisions(names: Iterable[str], deciding: Iterable[str]) -> set[str]:
+    """Return the names that collide with one of the ``deciding`` names on a case-insensitive file system."""
     wanted = {_fold(name): name for name in deciding}
     return {name for name in names if wanted.get(_fold(name), name) != name}
 
@@ -97,11 +94,11 @@ def _fold(name: str) -> str:
 
 
 def is_misleading(name: str) -> bool:
-    """Return whether a name has characters that no screen shows, or that move others."""
+    """Return whether a name contains invisible characters or characters that change the text direction."""
     return _MISLEADING.search(name) is not None
 
 
 def without_version(file_name: str) -> str:
-    """Return the name of an artifact that is one plain file, the same for each version."""
-    name = file_name.encode(errors="backslashreplace").decode()  # of any bytes that a directory takes
+    """Remove the version and any compression extension from the name of an artifact that is a single file."""
+    name = file_name.encode(errors="backslashreplace").decode()  # A file name may not be valid UTF-8.
     return _VERSION.sub("", re.sub(r"\.(gz|bz2|xz|zst)$", "", name)) or name

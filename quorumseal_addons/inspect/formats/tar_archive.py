@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads a plain subset of tar, which usual programs write and all installers read alike; refuses the rest.
+"""Reads the subset of the tar format that common tools write and on which installers agree.
 
-npm skips a header that it dislikes, and takes the file's bytes for the next headers.  Python stops there.
-Python's own reader also keeps every header, follows offsets backwards, and takes 30 s for a million files.
+Everything else is rejected, because an attacker could use it to install files that approvers never see. For
+example, npm skips a header that it considers invalid and then interprets the file's contents as more headers,
+whereas Python stops reading at that point. Python's ``tarfile`` is also unsuitable for untrusted input: it
+keeps every header in memory, follows offsets backward, and takes 30 seconds for a million files.
 """
 
 import hashlib
@@ -33,9 +35,9 @@ _PAX, _PAX_FOR_ALL = b"x", b"g"
 _HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s32s32s8s8s155s12s")
 _POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
 _NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
-"""Octal, or binary and small enough for JavaScript."""
+"""Matches a numeric field that is octal, or binary and small enough for JavaScript to represent exactly."""
 _TIMES_AFTER_PREFIX: Final = re.compile(rb"\0[0-7]{11}\0[0-7]{11}\0\Z")
-"""npm's library writes two there.  For all others the name has ended before them."""
+"""npm's tar library writes two timestamps after the name prefix. Other readers stop at the preceding NUL."""
 _CHECKSUM: Final = re.compile(rb" *([0-7]+)[ \0]+")
 _RECORD_LENGTH: Final = re.compile(rb"([1-9]\d{0,6}) ")
 _RECORD: Final = re.compile(
@@ -43,26 +45,26 @@ _RECORD: Final = re.compile(
     | (?:size|uid|gid|SCHILY\.(?:dev|ino|nlink))=\d{1,20}
     | (?:[acm]time|LIBARCHIVE\.creationtime)=-?\d{1,20}(?:\.\d{1,20})?
     | (?:[ug]name|comment|SCHILY\.fflags|APK-TOOLS\.checksum\.SHA1)=[^\0\n]*
-    # Attributes are binary.  npm takes each line for a record, so no word may follow the end of a line.
+    # Attributes are binary. npm treats each line as a record, so no word may follow a newline.
     | (?:SCHILY|LIBARCHIVE)\.xattr\.[^=\0\n]+=[^\n]*+(?!.*[a-z]{3}).*
     )\n""",
     re.VERBOSE | re.DOTALL,
 )
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
 _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
-"""Extended attributes and file flags, except the notes that macOS attaches to most files."""
+"""Matches extended attributes and file flags, except the metadata that macOS attaches to most files."""
 _OVERLAY_ATTRIBUTE: Final = re.compile(
     rb"\w+\.xattr\.(?:trusted|user)\.(?:(?:fuse)?overlay(?:fs)?\.(?!impure$|origin$)|containers\.)"
 )
-"""Some builders leak ``impure`` and ``origin`` into their layers, but those two change no file."""
+"""Matches overlayfs attributes. Some builders leak ``impure`` and ``origin``, which change no file."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
 _ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
-_NOT_PLAIN: Final = "it has an entry that installers read differently"
+_AMBIGUOUS_ENTRY: Final = "the archive has an entry that installers interpret differently"
 
 
 class TarEntry(Frozen):
-    """One header of a tar, with what its extended headers say."""
+    """The header of one tar entry, combined with its extended headers."""
 
     name: bytes
     kind: bytes
@@ -70,7 +72,7 @@ class TarEntry(Frozen):
     mode: int
     link: bytes
     owner: tuple[bytes, ...]
-    """The ids of the user and the group in decimal, and then their names."""
+    """The user ID and group ID in decimal, followed by the user name and group name."""
     device: tuple[int, int]
     has_capabilities: bool = False
     attributes_digest: str = ""
@@ -98,7 +100,7 @@ class TarEntry(Frozen):
 
     @property
     def runs_as_owner(self) -> bool:
-        """Whether it gives its rights to any user who starts it: set-uid, set-gid, or Linux capabilities."""
+        """Whether the file runs with extra privileges, through setuid, setgid, or Linux capabilities."""
         set_gid = self.mode & _SET_GID and self.mode & _GROUP_RUNS
         return bool(self.mode & _SET_UID or set_gid or self.has_capabilities)
 
@@ -117,9 +119,9 @@ class TarEntry(Frozen):
 
 
 def is_tar(head: bytes) -> bool:
-    """Return whether any reader could accept the first header's checksum; old tars have no other mark.
+    """Return whether any reader could accept the first header's checksum. Old tars have no magic number.
 
-    This is more lenient than ``read_entries``, so that an unusual tar is refused instead of being overlooked.
+    This is more lenient than ``read_entries``, so that an unusual tar is rejected instead of overlooked.
     """
     declared = re.match(rb"[\s\0]*([0-7]+)", head[148:156])
     if len(head) < BLOCK or declared is None:
@@ -129,91 +131,94 @@ def is_tar(head: bytes) -> bool:
 
 
 def _has_checksum(block: bytes) -> bool:
-    said = _CHECKSUM.fullmatch(block[148:156])
-    total = sum(block.translate(None, b"\0"))  # most bytes are zero, and adding is slow
-    return said is not None and int(said[1], 8) == total - sum(block[148:156]) + 8 * 32
+    parsed = _CHECKSUM.fullmatch(block[148:156])
+    total = sum(block.translate(None, b"\0"))  # Most bytes are zero, and removing them speeds up the sum.
+    return parsed is not None and int(parsed[1], 8) == total - sum(block[148:156]) + 8 * 32
 
 
-def _check_plain(is_plain: object) -> None:
-    if not is_plain:
-        raise AmbiguousArchiveError(_NOT_PLAIN)
+def _check_unambiguous(is_unambiguous: object) -> None:
+    if not is_unambiguous:
+        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
 
 
-@lru_cache  # owners, modes and times are mostly those of the file before
+@lru_cache  # Owners, modes, and times usually repeat from one entry to the next.
 def _number(field: bytes) -> int:
     number = _NUMBER.fullmatch(field)
     if number is None:
-        raise AmbiguousArchiveError(_NOT_PLAIN)
+        raise AmbiguousArchiveError(_AMBIGUOUS_ENTRY)
     return int(number[1], 8) if number[1] else int.from_bytes(number[2] or b"")
 
 
 def _text(field: bytes) -> bytes:
     text = field.rstrip(b"\0")
-    _check_plain(b"\0" not in text)
+    _check_unambiguous(b"\0" not in text)
     return text
 
 
-def read_tar(stream: BoundedStream, found: FileCollector, *, below: str = "") -> None:
-    """Add all files; ``below`` is a directory for them."""
+def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = "") -> None:
+    """Add all entries of a tar to the collector. ``below`` is a directory prefix to add to their names."""
     begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
     for entry in read_entries(stream):
-        name = found.read_name(entry.name)
-        if found.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
-            raise AmbiguousArchiveError("it installs files that would be shown as its control files")
+        name = collector.read_name(entry.name)
+        if collector.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
+            raise AmbiguousArchiveError("the package installs files that would be mistaken for control files")
         if entry.is_directory:
-            found.add_directory((below + name).rstrip("/"), entry.describe_mode(with_owner=found.in_system))
+            collector.add_directory(
+                (below + name).rstrip("/"), entry.describe_mode(with_owner=collector.in_system)
+            )
             continue
         if not name:
-            _check_plain(found.outside)  # Only a directory can be named ".".
+            _check_unambiguous(collector.outside)  # Only a directory can be named ".".
             continue
-        if not found.in_system:  # npm drops the first directory, even ".", and then what looks like a root
-            found.has_dot_prefix = entry.name.startswith(b"./")
-            begins_with_dot.add(found.has_dot_prefix)
-            _check_plain(len(begins_with_dot) == 1)
-            _check_plain(not _ROOT_IN_DIRECTORY.match(entry.name))
+        # npm strips the first path component, even if it is ".", and then anything that looks like a root.
+        if not collector.in_system:
+            collector.has_dot_prefix = entry.name.startswith(b"./")
+            begins_with_dot.add(collector.has_dot_prefix)
+            _check_unambiguous(len(begins_with_dot) == 1)
+            _check_unambiguous(not _ROOT_IN_DIRECTORY.match(entry.name))
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
                 short_names.append(entry.short_name)
-        add_entry(stream, found, entry, below + name, below=below)
+        add_entry(stream, collector, entry, below + name, below=below)
     _check_short_names(short_names, npm_names)
-    found.check_tree()
+    collector.check_tree()
 
 
 def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
-    """Refuse an npm package with a file that npm may install under another name.
+    """Reject an npm package with a file that npm may install under another name.
 
-    npm decodes an extended header chunk by chunk.  If a character straddles two chunks, it garbles a GNU long
-    name, and falls back from a pax name to the short one.  Even an honest truncation or transliteration can
-    be the attacker's choice, so the two names must be equal.  There is no exception for a Python sdist with a
-    package.json, because npm installs that too.
+    npm decodes an extended header chunk by chunk. If a character straddles two chunks, npm garbles a GNU long
+    name, and falls back from a pax name to the short one. An attacker can choose a name whose ordinary
+    truncation or transliteration is harmful, so the two names must be equal. A Python sdist with a
+    package.json is not exempt, because npm can install that too.
     """
     is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
     if is_npm and short_names:
         raise UnreadableArtifactError(
-            "npm may install one of its files under another name. "
-            "Reject it, and ask for ASCII names, or for short names packed by npm pack"
+            "npm may install a file under a different name. "
+            "Reject the release, and ask for ASCII file names, or for short names packed by npm pack"
         )
 
 
 def add_entry(
-    stream: BoundedStream, found: FileCollector, entry: TarEntry, name: str, *, below: str = ""
+    stream: BoundedStream, collector: FileCollector, entry: TarEntry, name: str, *, below: str = ""
 ) -> None:
-    """Add one file or link, under a name that was checked."""
-    mode = entry.describe_mode(with_owner=found.in_system)
-    found.budget.spend_name(mode)
+    """Add one file, link, or device to the collector. The caller must already have validated ``name``."""
+    mode = entry.describe_mode(with_owner=collector.in_system)
+    collector.budget.spend_name(mode)
     if entry.is_file:
         data = stream.read_parts(entry.size)
-        found.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
+        collector.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
     elif entry.kind == _HARD_LINK:
-        found.add_same_file(name, below + found.read_name(entry.link), mode=mode)
+        collector.add_hard_link(name, below + collector.read_name(entry.link), mode=mode)
     elif entry.kind == _SYMBOLIC_LINK:
-        found.add_link(name, decode_name(entry.link), mode=mode)
+        collector.add_link(name, decode_name(entry.link), mode=mode)
     else:
-        found.add_link(name, _DEVICES[entry.kind], mode=mode)
+        collector.add_link(name, _DEVICES[entry.kind], mode=mode)
 
 
 def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
-    """Yield every entry; the caller may read its bytes from the stream, or none."""
+    """Yield each entry of a tar. The caller may read the entry's data from ``stream``, or leave it unread."""
     extended, kinds = dict[bytes, bytes](), b""
     while any(block := stream.read(BLOCK)):
         header = _read_header(block)
@@ -222,14 +227,16 @@ def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
             extended, kinds = {}, b""
             continue
         if kinds and kinds + header.kind not in (b"LK", b"KL"):
-            raise AmbiguousArchiveError("it says two things about one file")
-        said = _read_extended(header.kind, _read_padded(stream, header.size))
+            raise AmbiguousArchiveError("the archive has several extended headers for one file")
+        parsed = _read_extended(header.kind, _read_padded(stream, header.size))
         if header.kind == _PAX_FOR_ALL:
-            _check_plain(said.keys() == {b"comment"})  # git names its commit there
+            _check_unambiguous(
+                parsed.keys() == {b"comment"}
+            )  # git archive stores the commit ID in this comment.
         else:
-            extended, kinds = extended | said, kinds + header.kind
+            extended, kinds = extended | parsed, kinds + header.kind
     if kinds or len(block) % BLOCK:
-        raise UnreadableArtifactError("it is cut off")
+        raise UnreadableArtifactError("the archive is truncated")
     _check_nothing_follows(stream)
 
 
@@ -242,11 +249,11 @@ def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry
 
 
 def _read_header(block: bytes) -> TarEntry:
-    """Return what one block says by itself."""
+    """Parse and validate one header block, without applying any extended headers."""
     if len(block) < BLOCK:
-        raise UnreadableArtifactError("it is cut off")
+        raise UnreadableArtifactError("the archive is truncated")
     if not _has_checksum(block):
-        raise UnreadableArtifactError("it is damaged")
+        raise UnreadableArtifactError("the archive is corrupt")
     fields = _HEADER.unpack(block)
     name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
     user, group, major, minor, prefix, rest = fields[10:]
@@ -256,12 +263,11 @@ def _read_header(block: bytes) -> TarEntry:
     if form == _POSIX:
         prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
     name, link, prefix = _text(name), _text(link), _text(prefix)
-    _check_plain(name and not any(rest))
-    _check_plain(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
-    _check_plain(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
-    _check_plain(
-        kind != b"\0" or not name.endswith(b"/")
-    )  # for Python a directory, whatever its long name is
+    _check_unambiguous(name and not any(rest))
+    _check_unambiguous(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
+    _check_unambiguous(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
+    # Python treats an old-style file entry with a trailing slash as a directory, regardless of its long name.
+    _check_unambiguous(kind != b"\0" or not name.endswith(b"/"))
     name = prefix + b"/" + name if prefix else name
     return TarEntry(
         name=name,
@@ -277,16 +283,18 @@ def _read_header(block: bytes) -> TarEntry:
 def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bool) -> TarEntry:
     name = extended.get(b"path", header.name)
     if header.is_file:
-        _check_plain(not name.endswith(b"/"))
+        _check_unambiguous(not name.endswith(b"/"))
     else:
-        _check_plain(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES) and not header.size)
+        _check_unambiguous(
+            header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES) and not header.size
+        )
     if not extended:
         return header
-    _check_plain(header.link or b"linkpath" not in extended)
+    _check_unambiguous(header.link or b"linkpath" not in extended)
     if b"size" in extended and extended[b"size"] != b"%d" % header.size:
-        raise AmbiguousArchiveError("it says two sizes for one file")
+        raise AmbiguousArchiveError("the archive declares two different sizes for one file")
     owner = tuple(map(extended.get, _OWNER_KEYS, header.owner))
-    _check_plain(max(map(len, owner)) <= _MAX_OWNER_BYTES)
+    _check_unambiguous(max(map(len, owner)) <= _MAX_OWNER_BYTES)
     attributes = sorted(item for item in extended.items() if _ATTRIBUTE.match(item[0]))
     return replace(
         header,
@@ -302,33 +310,33 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
 
 def _read_padded(stream: BoundedStream, size: int) -> bytes:
     if size > _MAX_HEADER_BYTES:
-        raise UnreadableArtifactError("it has a header larger than any honest one")
+        raise UnreadableArtifactError("the archive has an extended header that is too large")
     data = stream.read(-(-size // BLOCK) * BLOCK)
     if len(data) < size:
-        raise UnreadableArtifactError("it is cut off")
-    _check_plain(size and not any(data[size:]))  # Python reads on into the padding
+        raise UnreadableArtifactError("the archive is truncated")
+    _check_unambiguous(size and not any(data[size:]))  # Python would parse the padding as additional records.
     return data[:size]
 
 
 def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
-    """Return what a header says about the next entry."""
+    """Parse a pax header or a GNU long name into the fields that it sets for the next entry."""
     if kind in _LONG_NAMES:
-        _check_plain(_text(data) and data.endswith(b"\0"))
+        _check_unambiguous(_text(data) and data.endswith(b"\0"))
         return {_LONG_NAMES[kind]: _text(data)}
-    said, at = dict[bytes, bytes](), 0
+    parsed, at = dict[bytes, bytes](), 0
     while at < len(data):
         length = _RECORD_LENGTH.match(data, at)
         if length is None or (at := at + int(length[1])) > len(data):
-            raise UnreadableArtifactError("it is damaged")
+            raise UnreadableArtifactError("the archive is corrupt")
         record = data[length.end() : at]
         key, _, value = record[:-1].partition(b"=")
-        _check_plain(_RECORD.fullmatch(record) and key not in said)
-        said[key] = value
-    return said
+        _check_unambiguous(_RECORD.fullmatch(record) and key not in parsed)
+        parsed[key] = value
+    return parsed
 
 
 def _check_nothing_follows(stream: BoundedStream) -> None:
-    """Refuse files after the end: some installers stop there, and others go on."""
+    """Reject data after the end-of-archive marker, because some installers stop there and others continue."""
     while data := stream.read_up_to(1 << 20):
         if bytes(data).strip(b"\0"):
-            raise AmbiguousArchiveError("something else follows its end")
+            raise AmbiguousArchiveError("there is extra data after the end of the archive")

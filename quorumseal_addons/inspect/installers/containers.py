@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a container image runs, and as which user."""
+"""Determines what a container image runs, as which user, and with which settings."""
 
 import re
 import shlex
@@ -8,7 +8,7 @@ from typing import Final
 
 from quorumseal.artifacts.image_parser import ARTIFACT_TYPE
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
-from quorumseal_addons.inspect.installers.debian import find_started_files
+from quorumseal_addons.inspect.installers.debian import find_system_hooks
 from quorumseal_addons.inspect.installers.execution_hooks import ExecutionHook
 
 _LOADS_CODE: Final = re.compile(
@@ -16,7 +16,7 @@ _LOADS_CODE: Final = re.compile(
     r"|(?:PYTHON|PERL5?|RUBY|NODE_|CLASS)(?:PATH|LIB|HOME|DB)|GIT_(?:SSH|EXEC|CONFIG|ASKPASS|PROXY)\w*|\w*(?:PROXY|INDEX_URL|REGISTRY|VERIFY\w*|REJECT_UNAUTHORIZED)",
     re.IGNORECASE,
 )
-"""Variables that make programs load other code, or fetch from elsewhere."""
+"""Matches the environment variables that make programs load extra code or download from other servers."""
 
 
 _DESCRIPTIVE: Final = re.compile(
@@ -25,11 +25,11 @@ _DESCRIPTIVE: Final = re.compile(
     | (?:label\ [a-z_-]+ | config\ Image | config\ Hostname | Artifact\ config)$""",
     re.VERBOSE,
 )
-"""Settings that only describe an image, and that often differ between two honest builds."""
+"""Matches settings that only describe an image, and that often differ between two legitimate builds."""
 
 
 def _variables(inventory: Inventory) -> dict[str, str]:
-    """Return the environment. The parser has refused any variable that does not have exactly one value."""
+    """Return the image's environment. The parser has already rejected variables without exactly one value."""
     try:
         words = shlex.split(inventory.settings.get("Env", ""))
     except ValueError:
@@ -37,34 +37,36 @@ def _variables(inventory: Inventory) -> dict[str, str]:
     return {name: value for name, _, value in (word.partition("=") for word in words)}
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
+def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
+    """Yield an image's startup commands, variables that load code, and files that run automatically."""
     settings = inventory.settings
     starts = " ".join(filter(None, (settings.get("Entrypoint"), settings.get("Cmd"))))
     for place, when, command in (
-        ("the first program", "when the container starts", starts),
-        ("Healthcheck", "again and again while it runs", settings.get("Healthcheck")),
-        ("OnBuild", "when other images are built from it", settings.get("OnBuild")),
+        ("startup command", "when the container starts", starts),
+        ("Healthcheck", "as the container's periodic health check", settings.get("Healthcheck")),
+        ("OnBuild", "when other images are built from this image", settings.get("OnBuild")),
     ):
         if command:
             yield ExecutionHook(place=place, when=when, command=command)
     for name, value in _variables(inventory).items():
         if _LOADS_CODE.fullmatch(name):
-            yield ExecutionHook(place=name, when="inside the programs in it", command=value)
+            yield ExecutionHook(place=name, when="inside the container's programs", command=value)
 
     if inventory.format is ArchiveFormat.IMAGE:
-        yield from find_started_files(inventory)
+        yield from find_system_hooks(inventory)
 
 
 def is_root(inventory: Inventory) -> bool:
+    """Return whether a container would start as root. An OCI artifact, which cannot be run, never does."""
     if ARTIFACT_TYPE in inventory.settings:
         return False
-    user = inventory.settings.get("User", "").partition(":")[0].lstrip("+-0")  # To Docker, +0 is 0 too.
+    user = inventory.settings.get("User", "").partition(":")[0].lstrip("+-0")  # Docker also reads +0 as 0.
     # Some versions of containerd start a container as root if its user ID does not fit into 31 bits.
     return user in ("", "root") or (user.isascii() and user.isdigit() and int(user[:11]) >= 1 << 31)
 
 
 def find_settings(inventory: Inventory) -> list[tuple[str, str, str]]:
-    """Return the kind, name and value of each setting that starts nothing, but that a runtime may act on."""
+    """Return the kind, name, and value of each setting that runs no code but that a runtime may act on."""
     elsewhere = ("Entrypoint", "Cmd", "Env", "Healthcheck", "OnBuild", "User")
     settings = [item for item in inventory.settings.items() if item[0] not in elsewhere]
     variables = [item for item in _variables(inventory).items() if not _LOADS_CODE.fullmatch(item[0])]

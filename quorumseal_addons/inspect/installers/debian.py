@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What Debian's installer runs and fetches."""
+"""Determines what dpkg and apt run, download, and overwrite when they install a Debian package."""
 
 import re
 from collections.abc import Iterator
@@ -7,64 +7,67 @@ from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory, has_contents
 from quorumseal_addons.inspect.installers.execution_hooks import ExecutionHook
-from quorumseal_addons.inspect.installers.linux_system import ON_REQUEST, find_start_time
+from quorumseal_addons.inspect.installers.linux_system import ON_REQUEST, find_trigger
 
 _SCRIPTS: Final = ("preinst", "postinst", "prerm", "postrm", "config")
 _VALUE: Final = r"(.*(?:\n[ \t].*)*)"
 _FLAGS: Final = re.MULTILINE | re.IGNORECASE
-_NEEDS: Final = re.compile(rf"^(?:Pre-Depends|Depends|Recommends):{_VALUE}", _FLAGS)
+_DEPENDS: Final = re.compile(rf"^(?:Pre-Depends|Depends|Recommends):{_VALUE}", _FLAGS)
 _REPLACES: Final = re.compile(rf"^Replaces:{_VALUE}", _FLAGS)
 _COMMAND: Final = re.compile(r"(?:usr/(?:local/)?)?s?bin/[^/]+")
 _LIBRARY_VERSION: Final = re.compile(r"(?<![\d.])[\d.]++[a-z]?(?:t64)?(?=-|$)")
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
-    """Yield maintainer scripts, and the files that the system runs or obeys by itself."""
+def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
+    """Yield the maintainer scripts, and the installed files that the system acts on automatically."""
     for name in _SCRIPTS:
         if (text := inventory.texts.get(f"DEBIAN/{name}")) is not None:
-            when = "as administrator, when it is installed or removed"
+            when = "as root when the package is installed or removed"
             yield ExecutionHook(place=name, when=when, script=text)
     if inventory.format is ArchiveFormat.DEBIAN:
-        yield from find_started_files(inventory, inventory.texts.get("DEBIAN/postinst", ""))
+        yield from find_system_hooks(inventory, inventory.texts.get("DEBIAN/postinst", ""))
 
 
-def find_started_files(inventory: Inventory, postinst: str = "") -> Iterator[ExecutionHook]:
-    """Yield the files that a system runs or obeys by itself.  A service starts if ``postinst`` names it."""
+def find_system_hooks(inventory: Inventory, postinst: str = "") -> Iterator[ExecutionHook]:
+    """Yield a hook for each file that Linux acts on automatically, such as a cron job or a systemd unit.
+
+    A service is assumed to start automatically only if the ``postinst`` script mentions its name.
+    """
     in_container = inventory.format is ArchiveFormat.IMAGE
     words = set(re.findall(r"[\w-]+", postinst))
     for name, file in inventory.files.items():
-        as_directory = (
-            [f"{name}/x"] if file.link else []
-        )  # a link can replace a whole directory, as etc/cron.d
-        times = (find_start_time(each, in_container=in_container) for each in (name, *as_directory))
+        # A link can replace a whole directory, such as etc/cron.d, so test a path inside the link as well.
+        as_directory = [f"{name}/x"] if file.link else []
+        times = (find_trigger(path, in_container=in_container) for path in (name, *as_directory))
         if when := next(filter(None, times), ""):
             service = re.match(r"[\w-]*", name.rpartition("/")[2])
             waits = when == ON_REQUEST and service is not None and service[0] not in words
             text = inventory.texts.get(name, file.link)
-            script = "" if "\0" in text else text  # a program: people can't read how it changed
+            script = "" if "\0" in text else text  # A binary has no lines that could be compared.
             yield ExecutionHook(place=name, when=when, script=script, is_on_request=waits)
 
 
-def find_needed_packages(inventory: Inventory) -> dict[str, str]:
-    """Return the packages that apt fetches, without the numbers in names of libraries."""
-    return _list_packages(inventory, _NEEDS)
+def find_dependencies(inventory: Inventory) -> dict[str, str]:
+    """Return the dependencies that apt installs. Version numbers are removed from the names of libraries."""
+    return _list_packages(inventory, _DEPENDS)
 
 
 def find_replaced_packages(inventory: Inventory) -> set[str]:
-    """Return the packages whose files this one may overwrite."""
+    """Return the packages in the ``Replaces`` field, whose files this package may overwrite."""
     return set(_list_packages(inventory, _REPLACES))
 
 
 def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, str]:
     listed = ",".join(field.findall(inventory.texts.get("DEBIAN/control", ""))).split(",")
-    names = (each.split("|")[0].strip().partition(" ") for each in listed)
+    names = (entry.split("|")[0].strip().partition(" ") for entry in listed)
     return {_LIBRARY_VERSION.sub("", name): version for name, _, version in names if name}
 
 
 def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
     """Yield the links of the previous release that dpkg keeps during an upgrade, instead of replacing them.
 
-    It does so where the new release has a directory, whose files then go where the link leads, or a conffile.
+    dpkg keeps a link where the new release has a directory or a conffile. It then writes the new files to the
+    link's target, which is not the location that the diff shows.
     """
     if new.format is not ArchiveFormat.DEBIAN:
         return
@@ -77,7 +80,7 @@ def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
 
 
 def find_commands(inventory: Inventory) -> set[str]:
-    """Return the commands by their places: one may go before a command of the system, which dpkg runs."""
+    """Return the full paths of the installed commands, which could shadow system commands that dpkg runs."""
     if inventory.format is not ArchiveFormat.DEBIAN:
         return set()
     return set(filter(_COMMAND.fullmatch, inventory.files))

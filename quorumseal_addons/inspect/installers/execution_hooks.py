@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What runs although no person calls it; each kind of package finds its own."""
+"""Defines ``ExecutionHook``, and helpers for comparing scripts and reading package metadata."""
 
 import json
 import re
@@ -7,47 +7,50 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 
-AT_INSTALLATION: Final = "on every computer that installs it"
-AS_PLUGIN: Final = "inside other programs, as their plug-in"
+AT_INSTALLATION: Final = "whenever the package is installed"
+AS_PLUGIN: Final = "as a plugin inside other programs"
 
-# In linear time, as each expression here: texts are hostile.
+# The input is untrusted, so every regular expression here must run in linear time to prevent ReDoS.
 _NUMBER: Final = re.compile(
     r"((?:\bchmod\b|\bstatoverride\b|\binstall[ \t]|:x:\d).*"
     r"|://[^\s\"']+|(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![\d.]))"
     r"|(?<![0-9a-f])[a-f]*+\d[0-9a-f]*+"
 )
 _LIST: Final = re.compile(r"\w+=\"[\w.+-][\w./+=-]*+(?:, [\w./+=-]++)++\"")
-"""A shell variable with names between commas, which no shell can run."""
+"""Matches the assignment of a comma-separated list of names to a shell variable, which executes nothing."""
 
 
 class ExecutionHook(Frozen):
-    """Something in an artifact that makes code run by itself."""
+    """Something in an artifact that runs code without being called by the user, such as an install script."""
 
     place: str
-    """Where it is written: a file or a setting, by the name that it keeps from release to release."""
+    """The file or setting that declares the hook. This name identifies the hook across releases."""
     when: str
+    """A phrase that completes "New code that runs ..." in a finding. If it contains "install", a new hook is
+    reported with the code ``install-script`` instead of ``autostart``."""
     command: str = ""
-    """What runs, in one line from the artifact."""
+    """The command that the hook runs, as written in the artifact."""
     script: str = ""
-    """More text that runs with it."""
+    """Additional code that the hook runs, which is compared line by line."""
     is_on_request: bool = False
-    """Whether it runs only if something else asks for it, such as a program that looks for plug-ins."""
+    """Whether the hook runs only if something else activates it, such as a program that loads plugins."""
 
     @property
     def shown(self) -> str:
+        """The hook's location and command, as they are quoted in a finding."""
         return f"{self.place}: {self.command}" if self.command else self.place
 
 
 def drop_numbers(text: str) -> str:
-    """Return a text without versions, dates and hashes, which differ in each release.
+    """Remove version numbers, dates, and hashes from a text, because they differ in every release.
 
-    Addresses stay, and so do the rights that a script gives to files, and the numbers of users.
+    Numbers that matter for security are preserved: those in URLs, IP addresses, file modes, and user IDs.
     """
     return _NUMBER.sub(lambda found: found[1] or "", text)
 
 
 def find_new_lines(old: str, new: str) -> tuple[str, ...]:
-    """Return the lines of a script that the older one has not, apart from numbers and comments."""
+    """Return the lines that were added to a script, ignoring comments and changes to numbers only."""
     known = {drop_numbers(line.strip()) for line in old.splitlines()}
     lines = [
         line for line in map(str.strip, new.splitlines()) if line and (line[0] != "#" or line[:2] == "#!")
@@ -56,12 +59,13 @@ def find_new_lines(old: str, new: str) -> tuple[str, ...]:
 
 
 def read_object(text: str) -> dict[str, object]:
-    """Return the JSON object in a text as package managers read it; an empty one if there is none."""
+    """Parse a JSON object as leniently as package managers do. Invalid input gives an empty dictionary."""
     try:
-        return as_object(json.loads(text.removeprefix("\ufeff")))  # npm reads past a byte order mark
+        return as_object(json.loads(text.removeprefix("\ufeff")))  # npm ignores a byte order mark.
     except (ValueError, RecursionError):
         return {}
 
 
 def as_object(value: object) -> dict[str, object]:
+    """Return ``value`` if it is a dictionary, and otherwise an empty dictionary."""
     return value if isinstance(value, dict) else {}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What Java runs by itself out of a jar, and which other jars it brings along."""
+"""Determines which code in a jar Java runs automatically, and which other jars it depends on."""
 
 import re
 from collections.abc import Iterator
@@ -15,18 +15,19 @@ _JAR: Final = re.compile(r"(?:.*/)?([^/]+?)(?:-\d[^/]*)?\.[jwe]ar")
 
 
 def _manifest(inventory: Inventory) -> dict[str, str]:
-    """Return the manifest's fields; Java takes upper for lower case in their names, and in its own."""
+    """Return the manifest's fields with lowercase keys. Java ignores case in keys and in the file name."""
     texts = (text for path, text in inventory.texts.items() if path.upper() == "META-INF/MANIFEST.MF")
-    text = re.sub(r"(?:\r\n|\r|\n) ", "", next(texts, ""))  # long lines are folded
+    text = re.sub(r"(?:\r\n|\r|\n) ", "", next(texts, ""))  # Join the continuation lines.
     lines = (line.partition(":") for line in text.splitlines())
     return {name.strip().lower(): value.strip() for name, _, value in lines}
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
+def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
+    """Yield a jar's Java agents, main class, annotation processors, and service providers."""
     manifest = _manifest(inventory)
     for name in _AGENTS:
         if command := manifest.get(name.lower()):
-            yield ExecutionHook(place=name, when="inside other programs, as their agent", command=command)
+            yield ExecutionHook(place=name, when="as a Java agent inside other programs", command=command)
     if command := manifest.get("main-class"):
         yield ExecutionHook(place="Main-Class", when="when the jar is started", command=command)
     for path, text in inventory.texts.items():
@@ -36,12 +37,12 @@ def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
         is_processor = service == _PROCESSOR
         for line in text.splitlines():
             if name := line.partition("#")[0].strip(" \t,\\"):
-                when = "inside the compiler of programs that use it" if is_processor else AS_PLUGIN
+                when = "when programs that use the jar are compiled" if is_processor else AS_PLUGIN
                 yield ExecutionHook(place=f"{service}: {name}", when=when, is_on_request=not is_processor)
 
 
-def find_needed_packages(inventory: Inventory) -> dict[str, str]:
-    """Return the packages that the jar needs, names on its class path, and the jars inside it."""
+def find_dependencies(inventory: Inventory) -> dict[str, str]:
+    """Return the jar's Maven dependencies, the entries of its ``Class-Path``, and the jars nested in it."""
     needed = dict.fromkeys(_manifest(inventory).get("class-path", "").split(), "")
     for path in inventory.files:
         if path.endswith("ar") and (found := _JAR.fullmatch(path)):

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files that a Linux system runs or obeys by itself, by the directory in which it looks for them."""
+"""Lists the paths from which a Linux system automatically runs code or loads security-relevant configuration.
+
+Each table maps a phrase for ``ExecutionHook.when`` to a pattern that matches the paths.
+"""
 
 import re
 from collections.abc import Mapping
@@ -10,28 +13,28 @@ def _compile(places: Mapping[str, str]) -> dict[str, re.Pattern[str]]:
     return {when: re.compile(pattern, re.VERBOSE) for when, pattern in places.items()}
 
 
-ON_REQUEST: Final = "as a service of the computer"
+ON_REQUEST: Final = "as a system service"
 _IN_CONTAINERS: Final = _compile(
     {
         "inside every program that starts": r"etc/ld\.so\.(preload|conf(\.d/.+)?)$",
         "whenever Python starts": r"""
             (.*/)?(dist|site)-packages/([^/]+\.(pth|start)|(site|user)customize(/__init__)?\.[^/]+)$""",
-        "whenever a person starts a shell": r"""
+        "whenever a user starts a shell": r"""
             etc/(profile$|profile\.d/|environment$|bash\.?bashrc$|bash_completion\.d/|zsh|csh|fish/)
             | usr/share/fish/vendor_conf\.d/
             | (root|home/[^/]+)/\.(bash|profile|zsh)""",
-        "at set times, as administrator": r"etc/(cron|anacron) | var/spool/(cron|at)/",
-        "to decide who gets in": r"""
+        "on a schedule, as root": r"etc/(cron|anacron) | var/spool/(cron|at)/",
+        "to control logins and privileges": r"""
             etc/(sudoers|pam\.(d/|conf)|ssh/|security/|polkit-1/|doas\.conf|nsswitch\.conf$|passwd$|shadow$)
             | usr/(share|lib)/(pam-configs|polkit-1/(rules\.d|actions)|sudo)/
             | (.*/)?\.ssh/(authorized_keys|rc|config) | (usr/)?lib/([^/]+/)?security/pam_""",
-        "to decide which servers it trusts": r"""
+        "to control which certificates are trusted": r"""
             usr/local/share/ca-certificates/ | etc/(pki/ca-trust/source|ca-certificates/update\.d)/""",
-        "inside tools that people start": r"""
+        "inside tools such as Git and text editors": r"""
             etc/(gitconfig$|emacs/site-start\.d/|vim/|gdb/) | usr/share/vim/vimfiles/plugin/""",
     }
 )
-_ON_COMPUTERS: Final = _compile(
+_ON_FULL_SYSTEMS: Final = _compile(
     {
         "when the computer starts": r"""
             etc/(init\.d/|rc\.local$|rc[\dS]?\.d/|inittab$|modules-load\.d/|grub\.d/)
@@ -43,7 +46,7 @@ _ON_COMPUTERS: Final = _compile(
         ON_REQUEST: r"""
             (etc|run|(usr/)?lib)/systemd/(system|user)/[^/]+\.(service|timer|socket|path)$
             | usr/share/dbus-1/(system-)?services/""",
-        "when a person logs in": r"""
+        "when a user logs in": r"""
             etc/(update-motd\.d/|skel/) | (etc|usr/lib)/environment\.d/
             | etc/xdg/autostart/ | etc/X11/Xsession | usr/share/(gdm/)?autostart/
             | (root|home/[^/]+)/\.config/autostart/""",
@@ -52,17 +55,20 @@ _ON_COMPUTERS: Final = _compile(
             etc/(network/i|dhcp/.*hooks|ppp/ip-|resolvconf/) | (etc|usr/lib)/NetworkManager/dispatcher\.d/""",
         "whenever packages are installed": r"""
             etc/(apt/|needrestart/|dpkg/dpkg\.cfg|yum|dnf) | usr/share/(keyrings|libalpm)/""",
-        "whenever logs are rotated, as administrator": r"etc/logrotate\.d/",
+        "as root whenever logs are rotated": r"etc/logrotate\.d/",
     }
 )
 
-_PLACES: Final = _IN_CONTAINERS | _ON_COMPUTERS
+_PLACES: Final = _IN_CONTAINERS | _ON_FULL_SYSTEMS
 _ANY_PLACE: Final = re.compile("|".join(f"(?:{pattern.pattern})" for pattern in _PLACES.values()), re.VERBOSE)
-"""Most files are in none: one search is faster than one for each."""
+"""The union of all patterns. Most files match none of them, and one search is faster than many."""
 
 
-def find_start_time(name: str, *, in_container: bool = False) -> str:
-    """Return when a system acts on the file of this name by itself; empty if it does not."""
+def find_trigger(name: str, *, in_container: bool = False) -> str:
+    """Return a phrase that describes when Linux acts on the named file, or ``""`` if it never does.
+
+    If ``in_container`` is true, paths that matter only on a full system, such as boot scripts, are ignored.
+    """
     if not _ANY_PLACE.match(name):
         return ""
     places = _IN_CONTAINERS if in_container else _PLACES

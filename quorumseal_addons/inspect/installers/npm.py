@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What npm runs and fetches when it installs a package, and what editors start of an extension."""
+"""Determines what npm runs and downloads for a package, and whether a VS Code extension starts by itself."""
 
 import json
 import re
@@ -18,7 +18,7 @@ from quorumseal_addons.inspect.installers.execution_hooks import (
 
 _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
-_NEEDED: Final = ("peerDependencies", "dependencies", "optionalDependencies")
+_DEPENDENCY_KEYS: Final = ("peerDependencies", "dependencies", "optionalDependencies")
 _ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
 _ROUTINE_PUBLISH_SETTING: Final = re.compile(
     r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false)
@@ -40,15 +40,20 @@ def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
 
 
 def find_unreadable_manifests(inventory: Inventory) -> tuple[str, ...]:
-    """Return those that are no objects, or list packages otherwise than by name: npm makes names up."""
+    """Return each package.json that is empty or invalid, or whose dependencies are not a JSON object.
+
+    npm accepts other forms of dependency lists and derives package names from them, which we do not imitate.
+    """
     return tuple(
         f"{directory}package.json"
         for directory, manifest in _manifests(inventory)
-        if not manifest or any(manifest.get(part) and not as_object(manifest[part]) for part in _NEEDED)
+        if not manifest
+        or any(manifest.get(part) and not as_object(manifest[part]) for part in _DEPENDENCY_KEYS)
     )
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
+def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
+    """Yield the install scripts and node-gyp builds of all bundled packages, and editor startup events."""
     for directory, manifest in _manifests(inventory):
         scripts = as_object(manifest.get("scripts"))
         for name in _INSTALL_SCRIPTS:
@@ -58,12 +63,13 @@ def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
                     place=directory + name, when=AT_INSTALLATION, command=str(command), script=others
                 )
         if f"{directory}binding.gyp" in inventory.files:
-            is_called = scripts.get("preinstall") or scripts.get("install")  # an empty one calls nothing
+            # npm runs node-gyp by default unless the package has a non-empty install or preinstall script.
+            is_called = scripts.get("preinstall") or scripts.get("install")
             yield ExecutionHook(
                 place=f"{directory}binding.gyp",
                 when=AT_INSTALLATION,
                 command="" if is_called else "node-gyp rebuild",
-                script=inventory.texts.get(f"{directory}binding.gyp", ""),  # it can have commands of its own
+                script=inventory.texts.get(f"{directory}binding.gyp", ""),  # This file can contain commands.
             )
     extension = read_object(inventory.texts.get("extension/package.json", "{}"))
     events = extension.get("activationEvents")
@@ -77,7 +83,7 @@ def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
 def list_publish_settings(inventory: Inventory) -> set[str]:
     """Return the settings in package.json that ``npm publish`` obeys or passes on to the registry.
 
-    ``publishConfig`` can hold any npm option.  For example, a proxy there receives the publishing token.
+    ``publishConfig`` can contain any npm option. For example, a proxy there receives the publishing token.
     ``dist`` and keys with a leading underscore are normally written by the registry, and installers trust
     them.
     """
@@ -96,13 +102,13 @@ def is_routine_publish_setting(setting: str) -> bool:
 
 
 def list_install_settings(inventory: Inventory) -> set[str]:
-    """Return the other settings in package.json that decide where, whether, or how npm installs it."""
+    """Return the other settings in package.json that affect where, whether, or how npm installs a package."""
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     return {_describe_setting(key, manifest[key]) for key in _INSTALL_SETTINGS if key in manifest}
 
 
 def find_package_name(inventory: Inventory) -> str:
-    """Return the name under which npm publishes the package; empty if it has none."""
+    """Return the name under which npm publishes the package, or an empty string if it has none."""
     return str(read_object(inventory.texts.get("package.json", "{}")).get("name", ""))
 
 
@@ -110,10 +116,11 @@ def _describe_setting(key: str, value: object) -> str:
     return f"{key}: {json.dumps(value, sort_keys=True)}"
 
 
-def find_parts(inventory: Inventory) -> set[str]:
-    """Return the packages that carry this one's programs: in one scope, each in exactly its version.
+def find_platform_packages(inventory: Inventory) -> set[str]:
+    """Return the scoped optional dependencies that have exactly the same version as the package itself.
 
-    An attacker who can publish there could change those that it already needs.
+    Packages use these for their platform-specific binaries. A new one in a scope that is already in use needs
+    no warning, because an attacker who can publish in that scope could change an existing one instead.
     """
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     parts = as_object(manifest.get("optionalDependencies")).items()
@@ -121,20 +128,20 @@ def find_parts(inventory: Inventory) -> set[str]:
 
 
 def _find_called_scripts(command: str, scripts: Mapping[str, object]) -> Iterator[str]:
-    """Yield the scripts that a command runs, as in ``npm run build``; all of them for ``run-s build:*``."""
-    waiting, called = [command], set[str]()
-    while waiting:
-        for word in set(re.findall(r"[\w:.*-]+", waiting.pop())):
+    """Yield the scripts that a command calls, as in ``npm run build``. A wildcard selects all scripts."""
+    pending, called = [command], set[str]()
+    while pending:
+        for word in set(re.findall(r"[\w:.*-]+", pending.pop())):
             takes_all = ":*" in word and len(called) < len(scripts)
             for name in list(scripts) if takes_all else (word, f"pre{word}", f"post{word}"):
                 if name in scripts and name not in called:
                     called.add(name)
-                    waiting.append(str(scripts[name]))
+                    pending.append(str(scripts[name]))
                     yield str(scripts[name])
 
 
-def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
-    """Yield the packages that npm fetches or unpacks with this one, and which version or address."""
+def list_dependencies(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield each dependency that npm downloads or that is bundled in the package, with its version or URL."""
     registry = find_registry(inventory)
     locked = list(_list_locked(inventory))
     yield from ((name, "") for name, address in locked if address in ("", registry))
@@ -144,7 +151,9 @@ def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
             continue
         peers = as_object(manifest.get("peerDependenciesMeta")).items()
         optional = {name for name, meta in peers if as_object(meta).get("optional")}
-        for part in _NEEDED:  # npm takes the last
+        for (
+            part
+        ) in _DEPENDENCY_KEYS:  # If several sections list a package, npm uses the last one in this order.
             for name, version in as_object(manifest.get(part)).items():
                 alias = _ALIAS.fullmatch(str(version))
                 if part != "peerDependencies" or name not in optional:
@@ -153,29 +162,29 @@ def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
 
 
 def find_registry(inventory: Inventory) -> str:
-    """Return from where npm fetches most packages that the lock file names; nothing without one."""
+    """Return the registry that the lock file uses for most packages, or ``""`` if there is none."""
     registries = Counter(address for _, address in _list_locked(inventory) if address.endswith("/"))
     return max(registries, key=registries.__getitem__, default="")
 
 
 def _list_locked(inventory: Inventory) -> Iterator[tuple[str, str]]:
-    """Yield each package of the lock file that npm obeys, with its registry, or else its whole address."""
-    waiting = [read_object(inventory.texts.get("npm-shrinkwrap.json", "{}"))]
-    while waiting:
-        lock = waiting.pop()
-        for part in ("packages", "dependencies"):  # the second in its first form, which nests them
+    """Yield each package in npm-shrinkwrap.json with its registry, or with its full URL if it has none."""
+    pending = [read_object(inventory.texts.get("npm-shrinkwrap.json", "{}"))]
+    while pending:
+        lock = pending.pop()
+        for part in ("packages", "dependencies"):  # Version 1 of the format has nested "dependencies".
             for path, entry in as_object(lock.get(part)).items():
                 if not path or not isinstance(entry, dict) or entry.get("dev"):
                     continue
-                waiting.append(entry)
+                pending.append(entry)
                 name = str(entry.get("name", path.rpartition("node_modules/")[2]))
                 address = str(entry.get("resolved", ""))
                 registry, found, file = address.rpartition(f"{name}/-/")
                 yield name, registry if found and "/" not in file else address
 
 
-def find_first_files(inventory: Inventory) -> set[str]:
-    """Return the files that run when a program loads the package, as Node.js finds them, or its commands."""
+def find_entry_points(inventory: Inventory) -> set[str]:
+    """Return the files that Node.js runs when the package is imported or one of its commands is used."""
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     exported = manifest.get("exports")
     parts = [manifest.get(name) for name in ("main", "module", "browser")]
@@ -184,7 +193,7 @@ def find_first_files(inventory: Inventory) -> set[str]:
     while parts:
         part = parts.pop()
         if isinstance(part, dict):
-            parts += [each for name, each in part.items() if not str(name).startswith(("./", "types"))]
+            parts += [value for name, value in part.items() if not str(name).startswith(("./", "types"))]
         elif isinstance(part, list):
             parts += part
         elif isinstance(part, str):
@@ -195,7 +204,7 @@ def find_first_files(inventory: Inventory) -> set[str]:
 
 
 def find_commands(inventory: Inventory) -> set[str]:
-    """Return the names of commands that npm puts on the search path."""
+    """Return the names of the commands that npm installs on the ``PATH``."""
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     commands = manifest.get("bin")
     if isinstance(commands, str):

@@ -68,7 +68,7 @@ def _stack_layers(*layers: bytes) -> bool:
 def compare(data: bytes) -> bool:
     """The first byte chooses the kind.  Then come the files that both have, the old ones, and the new."""
     kind, (shared, old, new, *_) = sum(data[:1]) % 6, [*data[1:_MAX_BYTES].split(_OTHER), b"", b""]
-    with patch.object(sandboxed_reader, "run_confined", lambda work, **_: work()):
+    with patch.object(sandboxed_reader, "run_sandboxed", lambda work, **_: work()):
         if kind < 3:
             return _compare_packages(6 + kind, shared + _NEXT + old, shared + _NEXT + new)
         return _stack_layers(shared, old, new)

@@ -49,8 +49,8 @@ def show_difference(data: bytes) -> None:
     first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
-    point_to = WarningLocations(findings, [name]).point_to
-    hunks = tuple(tuple(map(point_to, text)) for text in compare_texts(old, new, until=math.inf))
+    annotate_line = WarningLocations(findings, [name]).annotate_line
+    hunks = tuple(tuple(map(annotate_line, text)) for text in compare_texts(old, new, until=math.inf))
     file = ChangedFile(name=name, change=ChangeKind.CHANGED, hunks=hunks)
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
     change = ReleaseDiff(title=name, findings=findings, files=(file,))

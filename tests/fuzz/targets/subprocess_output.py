@@ -36,22 +36,22 @@ def _read_listing(listing: bytes) -> bool:
 
 
 def _read_inventory(unpacked: bytes) -> bool:
-    with patch.object(sandboxed_reader, "_read_confined", lambda *_: zlib.compress(unpacked, 1)):
+    with patch.object(sandboxed_reader, "_read_sandboxed", lambda *_: zlib.compress(unpacked, 1)):
         found = sandboxed_reader.read_inventory("", "", until=0)
-    is_read = not found.incomplete.startswith("reading it takes")
+    is_read = not found.incomplete.startswith("the reader ran out of")
     check_honest(not is_read or zlib.decompress(write_inventory(found)) == unpacked, found)
     return is_read
 
 
 def _read_contents(answer: bytes) -> bool:
-    with patch.object(sandboxed_reader, "_read_confined", lambda *_: answer):
+    with patch.object(sandboxed_reader, "_read_sandboxed", lambda *_: answer):
         found = sandboxed_reader.read_contents("", "", [_FILE], until=0)
     check_honest(found in ({}, {_FILE.digest: b"1"}), found)
     return bool(found)
 
 
 def _read_findings(answer: bytes) -> bool:
-    with patch.object(sandboxed_reader, "run_confined", lambda *_, **__: answer):
+    with patch.object(sandboxed_reader, "run_sandboxed", lambda *_, **__: answer):
         found = sandboxed_reader.compare_inventories(None, FULL, until=0)
     signed = read_findings(write_findings(merge_findings(found)))
     check_honest(signed and all(finding.mark is not Severity.PROVED for finding in signed), signed)

@@ -19,7 +19,7 @@ from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
 
 ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
-"""The alarms about an archive's structure.  Any other finding is no excuse for a wrong diff."""
+"""The critical findings about an archive's structure. Any other finding is no excuse for a wrong diff."""
 _WRITTEN_BY_INSTALLER = re.compile(
     r"w\.dist-info/(RECORD|INSTALLER|REQUESTED|direct_url\.json|uv_\w+\.json)|\.lock|var(/.*)?"
 )
