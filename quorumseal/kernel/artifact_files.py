@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A consumer's files, and the artifacts that they are (A).
+"""Matches a consumer's files to the artifacts of a request (A).
 
-Names count, too: otherwise one approved file could pass for another, or an old release for a new one.
+File names are checked as well as hashes. Otherwise, an attacker could rename one approved file to pass it off
+as another, or pass off an old release as a new release.
 """
 
 import re
@@ -17,16 +18,26 @@ _BROWSER_MARKS: Final = re.compile(r" ?\([0-9]{1,3}\)(?=\.|\Z)|\.(?:crdownload|d
 
 
 class ArtifactFile(Frozen):
-    """A file that a consumer has hashed."""
+    """The path and SHA-256 hash of a file that a consumer wants to verify."""
 
     path: str
-    """With ``/`` between its parts: in the directory that the consumer names, or else as they typed it."""
+    """The path with ``/`` separators. It is relative to the directory if ``in_directory``, else as typed."""
     sha256: bytes
     in_directory: bool = False
+    """Whether the file was found in a directory that the consumer named, instead of being named itself."""
 
 
 def match_files(request: Request, files: Sequence[ArtifactFile], *, renamed: bool) -> tuple[Subject, ...]:
-    """Return the artifact that each file is; refuse a directory that is not the whole release."""
+    """Return the request's artifact for each file, in the order of ``files``.
+
+    Args:
+        request: The approved request.
+        files: The consumer's files. If any come from a directory, every file of the release must be present.
+        renamed: Whether to accept a file that has an artifact's hash but does not have any artifact's name.
+
+    Raises:
+        QuorumsealError: A file is missing, was not approved, or was renamed without permission.
+    """
     release = f"{request.product} {request.version}"
     artifacts = {subject.name: subject for subject in request.artifacts if subject.uri is None}
     require(bool(files), "artifact.missing", release=release, names=tuple(artifacts))
@@ -38,35 +49,39 @@ def match_files(request: Request, files: Sequence[ArtifactFile], *, renamed: boo
 
 
 def without_browser_marks(path: str) -> str:
-    """Return a path as it was before a browser saved it as ``widget (1).tar.gz`` or ``widget.zip.part``."""
+    """Remove what a browser adds to a download's name, as in ``widget (1).tar.gz`` or ``widget.zip.part``."""
     return _BROWSER_MARKS.sub("", path)
 
 
 def _match(file: ArtifactFile, artifacts: Mapping[str, Subject], release: str, *, renamed: bool) -> Subject:
     if file.in_directory:
-        called = artifacts.get(file.path)
+        by_name = artifacts.get(file.path)
     else:
-        called = _find_by_path(file.path, artifacts) or _find_by_path(
+        by_name = _find_by_path(file.path, artifacts) or _find_by_path(
             without_browser_marks(file.path), artifacts
         )
-    if called is not None:
-        hashes = {"approved": called.digest.sha256.hex(), "found": file.sha256.hex()}
+    if by_name is not None:
+        hashes = {"approved": by_name.digest.sha256.hex(), "found": file.sha256.hex()}
         require(
-            called.digest.sha256 == file.sha256, "artifact.other", release=release, path=file.path, **hashes
+            by_name.digest.sha256 == file.sha256, "artifact.other", release=release, path=file.path, **hashes
         )
-        return called
-    same = next((subject for subject in artifacts.values() if subject.digest.sha256 == file.sha256), None)
-    if same is None:
+        return by_name
+    by_hash = next((subject for subject in artifacts.values() if subject.digest.sha256 == file.sha256), None)
+    if by_hash is None:
         raise QuorumsealError("artifact.other", release=release, path=file.path, found=file.sha256.hex())
-    require(renamed, "artifact.renamed", release=release, path=file.path, name=same.name)
-    return same
+    require(renamed, "artifact.renamed", release=release, path=file.path, name=by_hash.name)
+    return by_hash
 
 
 def _find_by_path(path: str, artifacts: Mapping[str, Subject]) -> Subject | None:
-    """Return the artifact that the longest end of a path names, or the only one with its last part."""
+    """Return the artifact whose name is the longest suffix of the path, comparing whole components.
+
+    If there is no such artifact, fall back to the only artifact with the same base name, if there is just
+    one.
+    """
     parts = path.split("/")
     for start in range(len(parts)):
-        if (end := "/".join(parts[start:])) in artifacts:
-            return artifacts[end]
-    alike = [subject for name, subject in artifacts.items() if name.rpartition("/")[2] == parts[-1]]
-    return alike[0] if len(alike) == 1 else None
+        if (suffix := "/".join(parts[start:])) in artifacts:
+            return artifacts[suffix]
+    same_base_name = [subject for name, subject in artifacts.items() if name.rpartition("/")[2] == parts[-1]]
+    return same_base_name[0] if len(same_base_name) == 1 else None

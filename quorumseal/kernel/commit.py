@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An approved ceremony: all of C holds, and it adds one outcome."""
+"""Verifies that a ceremony is approved (C1 to C7), and derives the outcome of its commit."""
 
 from collections.abc import Sequence
 from functools import reduce
@@ -14,13 +14,14 @@ from quorumseal.kernel.tally import check_approved, count
 
 
 class Commit(Frozen):
-    """A ceremony that its own policy approves, and the entry that ends it."""
+    """A ceremony that is approved under its own policy, and the commit entry that ends it."""
 
     ceremony: Ceremony
     entry: Entry
 
     @property
     def outcome(self) -> Outcome:
+        """The record of this commit in the list of outcomes."""
         request = self.ceremony.request
         if request.action.releases:
             return Outcome(commit=self.entry.digest)
@@ -34,9 +35,11 @@ class Commit(Frozen):
 
 
 def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:
+    """Verify that an entry commits the ceremony, and that the ceremony's decisions approve its request."""
     require(entry.type is EntryType.COMMIT, "ceremony.chain")
     check_continues(ceremony, entry)
-    # C1.  The end of a break-glass or hold follows from this date; witnesses see to that of the commit.
+    # The expiry of a break-glass release or hold is calculated from the request's date, so a postdated
+    # request would extend it (C1). Witnesses check the commit's date against their own clocks.
     require(ceremony.request.signed_at <= entry.at + MAX_CLOCK_SKEW, "statement.time")
     check_approved(count(ceremony, ceremony.policy))
     return Commit(ceremony=ceremony, entry=entry)

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How signed documents and files are written.  Each has one spelling, and no unknown field."""
+"""Reads and writes signed documents (in-toto statements) and files such as bundles.
+
+Parsing is strict. Unknown fields are errors, and a signed document must be in canonical JSON, so that each
+document has exactly one digest.
+"""
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from datetime import timedelta
@@ -24,46 +28,57 @@ IN_TOTO: Final = "https://in-toto.io/Statement/v1"
 
 
 class Document(JsonObject):
-    """A file, or the predicate of an in-toto statement."""
+    """The base class for JSON objects that have a type URI: files, and predicates of in-toto statements."""
 
     TYPE: ClassVar[str]
-    """A name: it is never fetched."""
+    """The type URI. It is only an identifier, and is never fetched."""
 
 
 class Predicate(Document):
-    """What is signed."""
+    """The base class for signed documents, each of which is the predicate of an in-toto statement."""
 
     digest: NotInJson[str] = ""
-    """Of the payload that it was read from; a draft has none."""
+    """The digest of the payload that the document was parsed from. It is empty for a draft."""
     notes: AnyObject | None = None
-    """Signed, and never judged here."""
+    """Extra data that is covered by the signature but is never interpreted by the kernel."""
 
 
 class Sha256(JsonObject):
-    """A digest as in-toto writes it."""
+    """A SHA-256 hash in the form of an in-toto digest set."""
 
     sha256: Hash
 
 
 class Subject(JsonObject):
-    """An artifact of a release."""
+    """An in-toto subject: the name and hash of one artifact of a release."""
 
     name: ArtifactName
     digest: Sha256
     uri: Address | None = None
-    """Only an image has one."""
+    """The location of a container image. Files do not have a URI."""
 
 
 NOTHING: Final = (Subject(name="nothing", digest=Sha256(sha256=bytes(32))),)
-"""The subjects of all but approvals of a release: stock tools read only subjects, and no file is this one."""
+"""The placeholder subjects of every signed document except the approval of a regular release (D).
+
+Standard tools such as cosign look only at a statement's subjects. No file has this hash, so those tools
+cannot mistake a request or a rejection for the approval of a file.
+"""
 
 _Document = TypeVar("_Document", bound=Document)
 _Predicate = TypeVar("_Predicate", bound=Predicate)
 
 
 def read_file(data: bytes, kind: type[_Document], *, any_spelling: bool = False) -> _Document:
+    """Parse a file of the given type. This does not verify any signatures in the file.
+
+    The file must be in canonical JSON unless ``any_spelling`` is true.
+
+    Raises:
+        QuorumsealError: ``format.unknown`` for another type, or ``format.malformed`` for invalid content.
+    """
     value = read_json(data, max_bytes=MAX_DOCUMENT_BYTES)
-    require(_find_type(value, "_type") == kind.TYPE, "format.unknown")
+    require(_find_type_field(value, "_type") == kind.TYPE, "format.unknown")
     if not any_spelling:
         check_spelling(value, data)
     fields = FieldReader(value)
@@ -74,19 +89,30 @@ def read_file(data: bytes, kind: type[_Document], *, any_spelling: bool = False)
 
 
 def write_file(document: Document) -> bytes:
+    """Serialize a document as canonical JSON, including its ``_type`` field."""
     return canonical_json({"_type": document.TYPE, **document.to_json()})
 
 
 def read_payload(payload: bytes, kind: type[_Predicate]) -> _Predicate:
-    """Return a document whose subjects are ``NOTHING``.  First find out whose bytes they are."""
+    """Parse a signed document whose subjects must be ``NOTHING``.
+
+    This does not verify a signature. Authenticate the payload by its signature or digest before trusting it.
+    """
     return read_payload_about(payload, {kind: NOTHING})
 
 
 def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Sequence[Subject]]) -> _Predicate:
-    """Return a document of one of these kinds, if it has the subjects that belong to its kind (D)."""
+    """Parse a signed document that may be of several types, without verifying a signature.
+
+    Args:
+        payload: An in-toto statement in canonical JSON.
+        subjects: The accepted document types, each mapped to the subjects that it must have (D).
+    """
     value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
-    kind = next((subject for subject in subjects if _find_type(value, "predicateType") == subject.TYPE), None)
-    if kind is None or _find_type(value, "_type") != IN_TOTO:
+    kind = next(
+        (option for option in subjects if _find_type_field(value, "predicateType") == option.TYPE), None
+    )
+    if kind is None or _find_type_field(value, "_type") != IN_TOTO:
         raise QuorumsealError("format.unknown")
     check_spelling(value, payload)
     fields = FieldReader(value)
@@ -101,6 +127,7 @@ def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Seque
 
 
 def write_payload(predicate: Predicate, subjects: Sequence[Subject] = NOTHING) -> bytes:
+    """Wrap a document in an in-toto statement, and return the canonical bytes to be signed."""
     return canonical_json(
         {
             "_type": IN_TOTO,
@@ -112,7 +139,7 @@ def write_payload(predicate: Predicate, subjects: Sequence[Subject] = NOTHING) -
 
 
 def check_spelling(value: JsonValue, data: bytes) -> None:
-    """Refuse any but the canonical bytes: two spellings would give one document two digests."""
+    """Require ``data`` to be the canonical JSON of ``value``, so that no document can have two digests."""
     require(canonical_json(value) == data, "format.malformed")
 
 
@@ -121,5 +148,5 @@ def are_distinct(items: Iterable[Hashable]) -> bool:
     return len(set(listed)) == len(listed)
 
 
-def _find_type(value: JsonValue, field: str) -> JsonValue:
+def _find_type_field(value: JsonValue, field: str) -> JsonValue:
     return value.get(field) if isinstance(value, dict) else None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What cosignatures prove to somebody who has not read the log (L)."""
+"""Verifies that witnesses saw a log entry, using only inclusion proofs and cosigned checkpoints (L)."""
 
 from collections.abc import Sequence, Set
 from datetime import datetime
@@ -20,7 +20,7 @@ MAX_PATH_HASHES: Final = 64
 
 
 class InclusionProof(JsonObject):
-    """That an entry is in the tree of a checkpoint, which witnesses may have cosigned."""
+    """A Merkle proof that an entry is in the log, with the signed checkpoint and any cosignatures on it."""
 
     index: int
     inclusion: Annotated[tuple[Hash, ...], Bounds(0, MAX_PATH_HASHES)]
@@ -28,13 +28,25 @@ class InclusionProof(JsonObject):
 
 
 Proofs: TypeAlias = Annotated[tuple[InclusionProof, ...], Bounds(1, MAX_PROOFS)]
-"""Several, because witnesses look at different times, and so cosign different checkpoints."""
+"""An entry can have several proofs, because witnesses sync at different times and cosign different trees."""
 
 
 def witnessed_at(
     entry: Entry, proofs: Sequence[InclusionProof], log: LogConfig, void: Set[str] = frozenset()
 ) -> datetime:
-    """Return an instant by which the entry existed, if one of the witnesses that count is honest."""
+    """Verify that enough witnesses cosigned an entry, and return the time by which they had done so.
+
+    The entry existed by the returned time, provided that at least one of the counted witnesses is honest.
+
+    Args:
+        entry: The entry to check.
+        proofs: Inclusion proofs for the entry, all of which must be valid.
+        log: The log's key, witnesses, and threshold, according to the entry's policy.
+        void: The IDs of revoked keys, whose cosignatures are ignored.
+
+    Raises:
+        QuorumsealError: ``log.proof`` for an invalid proof, or ``log.witnesses`` for too few cosignatures.
+    """
     log_key, leaf = load_note_key(log.key), leaf_hash(entry.data)
     if log_key is None:
         raise QuorumsealError("log.proof")
@@ -57,4 +69,5 @@ def witnessed_at(
 
 
 def load_note_key(key: Key) -> PublicKey | None:
+    """Return a key for verifying checkpoint signatures, or None unless it is a valid Ed25519 key."""
     return load_key(key) if key.scheme == Scheme.ED25519 else None

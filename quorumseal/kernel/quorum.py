@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Distinct signers in the seats of a quorum.  It is a bipartite matching, so order never matters."""
+"""Assigns signers to the seats of a quorum. A seat is one required approval in one role.
+
+A signer can have several roles but can fill only one seat. This is a maximum bipartite matching problem, so
+whether a quorum is reached never depends on the order of the approvals.
+"""
 
 from collections.abc import Mapping, Sequence, Set
 from typing import Annotated, Final, TypeAlias
@@ -11,7 +15,7 @@ MAX_ROLES_PER_QUORUM: Final = 10
 
 
 class RoleRequirement(JsonObject):
-    """So many members of a role, each of whom states these checks."""
+    """The number of approvals required from one role, and the checks that each approval must report."""
 
     role: Name
     threshold: Annotated[int, Bounds(1, MAX_THRESHOLD)]
@@ -22,16 +26,20 @@ Quorum: TypeAlias = Annotated[tuple[RoleRequirement, ...], Bounds(1, MAX_ROLES_P
 
 
 def count_seats(quorum: Sequence[RoleRequirement]) -> int:
+    """Return the total number of approvals that a quorum requires."""
     return sum(requirement.threshold for requirement in quorum)
 
 
 def fill_seats(quorum: Sequence[RoleRequirement], roles_of: Mapping[str, Set[str]]) -> dict[str, str]:
-    """Return the role in which each signer sits, with as many seats filled as can be."""
+    """Fill as many seats as possible, and return the role assigned to each signer who got a seat.
+
+    ``roles_of`` maps each signer's name to the roles in which that signer's approval counts.
+    """
     seated: dict[str, str] = {}
     names = sorted(roles_of)
 
     def seat_one_more(role: str, tried: set[str]) -> bool:
-        """Take somebody who is free, or somebody whose own seat can be filled again."""
+        """Search for an augmenting path: seat an unassigned signer, or move a signer who can be replaced."""
         tried.add(role)
         for name in names:
             if role not in roles_of[name]:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From one pinned digest to a policy, as in TUF.  Signatures alone decide: no log, no clock."""
+"""Verifies the chain of signatures from a pinned root to a policy (P1, P2), as in The Update Framework.
+
+Only digests and signatures are checked. The result does not depend on the log or on the current time.
+"""
 
 from typing import Annotated, Final
 
@@ -15,7 +18,7 @@ MAX_ROOTS: Final = 1000
 
 
 class SignedPolicy(JsonObject):
-    """A policy with the roots that lead to it, the oldest first; unverified."""
+    """An unverified policy and the chain of roots that leads to it, oldest root first."""
 
     roots: Annotated[tuple[Envelope, ...], Bounds(1, MAX_ROOTS)]
     policy: Envelope
@@ -26,13 +29,16 @@ class SignedPolicy(JsonObject):
 
 
 def open_policy(signed: SignedPolicy, pinned: str) -> Policy:
-    """Return the policy if the pinned root, or a successor, signed it."""
+    """Verify that the pinned root, or one of its successors, signed the policy, and return the policy.
+
+    ``pinned`` is the digest of a root that the caller trusts. The policy's expiry is not checked here.
+    """
     digests = signed.root_digests
     require(pinned in digests, "root.not_pinned")
     position = digests.index(pinned)
     root = read_payload(signed.roots[position].payload, Root)
 
-    # P1.  Digests vouch for the roots before the pinned one, and signatures for those after it.
+    # Roots before the pinned root are authenticated by digests, and later roots by signatures (P1).
     later = root
     for envelope in reversed(signed.roots[:position]):
         require(later.previous == digest_of(envelope.payload), "root.chain")
@@ -42,18 +48,21 @@ def open_policy(signed: SignedPolicy, pinned: str) -> Policy:
         earlier, root = root, read_payload(envelope.payload, Root)
         require(root.previous == earlier.digest, "root.chain")
 
-    # P2.
+    # A quorum of the newest root must have signed the policy (P2).
     _check_signed_by(root, signed.policy)
     policy = read_payload(signed.policy.payload, Policy)
     require(policy.root == root.digest, "root.chain")
 
-    # P3.
+    # The policy must not revoke a key that its own root still lists (P3).
     require(not policy.revokes_any_of(root), "policy.invalid")
     return policy
 
 
 def seat_root_signers(root: Root, envelope: Envelope) -> dict[str, str]:
-    """Return the role in which each signer of a root or policy sits.  Machines and passkeys do not govern."""
+    """Return the role that each valid signer of an envelope fills in the root's quorum.
+
+    Signatures by machine signers and by passkeys are ignored, because they may not sign a root or policy.
+    """
     signed = root.signers_of(envelope)
     roles_of = {signer.name: signer.roles for signer, key in signed if not (signer.machine or key.is_passkey)}
     return fill_seats(root.quorum, roles_of)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What signers sign in a ceremony: a request, approvals and rejections."""
+"""The statements that signers sign in a ceremony: requests, approvals, and rejections."""
 
 from datetime import datetime, timedelta
 from typing import Annotated, Final
@@ -14,14 +14,14 @@ MAX_ARTIFACTS: Final = 1000
 
 
 class Statement(Predicate, kw_only=True):
-    """What one signer says."""
+    """The base class for documents that are signed by a single signer."""
 
     signer: Name
     signed_at: datetime
 
 
 class Request(Statement, kw_only=True):
-    """Asks for an action under one policy.  Its digest is the name of its ceremony."""
+    """A request for an action, such as a release, under one policy. Its digest identifies its ceremony."""
 
     TYPE = "https://quorumseal.dev/request/v1"
 
@@ -30,21 +30,26 @@ class Request(Statement, kw_only=True):
     product: Name
     version: ProductVersion
     artifacts: Annotated[tuple[Subject, ...], Bounds(0, MAX_ARTIFACTS)]
-    """To release; or to revoke, also where another version has them."""
+    """The artifacts to release or revoke. A revoked artifact is also revoked in other versions."""
     expires: datetime
     waivers: frozenset[Name]
     lifts: frozenset[Digest]
-    """The commits of holds and revocations that shall not apply to this release."""
+    """The commit digests of the holds and revocations that will not apply to this release."""
     on_behalf_of: Name | None = None
-    """The person for whom a machine asks, on its word."""
+    """The person on whose behalf a machine signer makes the request, as claimed by that machine signer."""
 
     @property
     def requesters(self) -> frozenset[str]:
+        """The request's signer, and the person named in ``on_behalf_of`` if there is one."""
         return frozenset({self.signer, self.on_behalf_of or self.signer})
 
     @property
     def approval_subjects(self) -> tuple[Subject, ...]:
-        """D.  To a stock tool, whatever names a file approves it, and for good."""
+        """The in-toto subjects that an approval of this request must have (D).
+
+        Standard tools treat any statement that names a file as a permanent approval of that file, so only
+        the approval of a regular release names the artifacts.
+        """
         return self.artifacts if self.action is Action.RELEASE else NOTHING
 
     def check(self) -> None:
@@ -55,22 +60,26 @@ class Request(Statement, kw_only=True):
 
 
 class Decision(Statement, kw_only=True):
-    """An answer to a request, in some roles."""
+    """The base class for approvals and rejections, which answer a request in one or more roles."""
 
     request: Digest
     roles: frozenset[Name]
 
 
 class Approval(Decision, kw_only=True):
-    """A yes."""
+    """A signer's approval of a request."""
 
     TYPE = "https://quorumseal.dev/approval/v1"
 
     checks: frozenset[Name]
-    """Those that passed."""
+    """The names of the checks that passed, according to the signer."""
 
 
 class Rejection(Decision, kw_only=True):
-    """A no, which is final.  It cancels, vetoes, or only leaves its signer out (C3)."""
+    """A signer's rejection of a request, which cannot be withdrawn.
+
+    A requester's rejection cancels the request, and a rejection in a veto role vetoes it. Any other rejection
+    only prevents that signer's approvals from counting (C3).
+    """
 
     TYPE = "https://quorumseal.dev/rejection/v1"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who counts in a ceremony, who sits where, and who is missing (C2 to C7)."""
+"""Counts a ceremony's decisions: whose approvals count, in which roles, and who is missing (C2 to C7)."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
@@ -13,39 +13,41 @@ from quorumseal.kernel.quorum import RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
 
-MIN_PERSONS_BESIDE_PASSKEYS: Final = 2
-MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS: Final = 2
-"""A rule this small has room for no passkey beside two persons, so one is enough."""
-_NEWCOMER: Final = "a newcomer"
-"""No signer's name: it has a space."""
+MIN_NON_PASSKEY_APPROVERS: Final = 2
+"""The number of people who must approve with keys other than passkeys before any passkey counts (C6)."""
+MAX_SEATS_IN_SMALL_QUORUM: Final = 2
+"""In a quorum this small, two such people would leave no seat for a passkey, so one person is enough."""
+_EXTRA_APPROVER: Final = "a newcomer"
+"""A hypothetical extra approver. The name contains a space, so it cannot collide with a real signer."""
 
 _Roles: TypeAlias = Mapping[str, Set[str]]
-"""By a signer's name."""
+"""Sets of roles, keyed by signer name."""
 
 
 class RoleTally(Frozen):
-    """One role of a quorum."""
+    """The approvals that have been counted for one role of a quorum."""
 
     role: str
     threshold: int
     signers: tuple[str, ...]
-    """Who sits here.  Nobody sits twice, and spare approvals sit nowhere."""
+    """The signers who fill this role's seats. Surplus approvers are omitted, and nobody is in two roles."""
     awaited: tuple[str, ...]
-    """Who has not decided and may approve here, if a person's approval here would fill one more seat."""
+    """The undecided signers who may approve in this role. It is empty if another approval would not help."""
 
 
 class Tally(Frozen):
-    """How a ceremony stands under a policy."""
+    """The result of counting a ceremony's decisions under a policy."""
 
     request_is_valid: bool
     cancelled_by: tuple[str, ...] = ()
     vetoed_by: tuple[str, ...] = ()
     seats: tuple[RoleTally, ...] = ()
     by_passkey: frozenset[str] = frozenset()
-    """Who has their seat by a passkey."""
+    """The signers who fill their seat with a passkey approval."""
 
     @property
     def short_roles(self) -> tuple[str, ...]:
+        """The roles that do not have enough approvals yet."""
         return tuple(
             role_tally.role for role_tally in self.seats if len(role_tally.signers) < role_tally.threshold
         )
@@ -56,33 +58,41 @@ class Tally(Frozen):
 
 
 def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> Tally:
-    """Count under the ceremony's own policy or a later one, without the keys whose ids are void."""
+    """Count a ceremony's approvals and rejections.
+
+    Args:
+        ceremony: A ceremony whose signatures have been verified.
+        policy: The ceremony's own policy, or a later policy to recount it under.
+        void: The IDs of keys whose requests and approvals do not count. Their rejections still count.
+    """
     request = ceremony.request
     rule = policy.find_rule(request.action, request.product)
     if rule is None or ceremony.request_key.id in void or not _may_request(ceremony, policy, rule):
         return Tally(request_is_valid=False)
 
-    # C3.
+    # Collect the signers who rejected the request, and the roles in which they did so (C3).
     rejected: dict[str, set[str]] = defaultdict(set)
     for signed_decision in ceremony.decisions:
-        if isinstance(no := signed_decision.decision, Rejection):
-            rejected[no.signer] |= no.roles & policy.roles_held(no.signer, signed_decision.key)
+        if isinstance(rejection := signed_decision.decision, Rejection):
+            rejected[rejection.signer] |= rejection.roles & policy.roles_held(
+                rejection.signer, signed_decision.key
+            )
 
-    # C4.
-    left_out = {*rejected, *_machines_without_seat(policy, rule)}
+    # Exclude those signers, ineligible machine signers, and usually the requesters (C4).
+    excluded = {*rejected, *_machines_without_seat(policy, rule)}
     if not rule.requester_counts:
-        left_out |= request.requesters
+        excluded |= request.requesters
 
-    # C5 and C6.
-    own, by_passkey = _roles_of_approvals(ceremony, policy, rule, left_out, void)
-    persons = policy.persons | {_NEWCOMER}
+    # Determine the roles in which each remaining approval counts (C5, C6).
+    own, by_passkey = _roles_of_approvals(ceremony, policy, rule, excluded, void)
+    persons = policy.persons | {_EXTRA_APPROVER}
 
-    # C7.
+    # Assign distinct signers to the seats (C7).
     seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
-    decided = left_out | {decision.decision.signer for decision in ceremony.decisions}
+    decided = excluded | {decision.decision.signer for decision in ceremony.decisions}
 
     def seats_of(requirement: RoleRequirement) -> RoleTally:
-        one_more = _add_passkeys({**own, _NEWCOMER: {requirement.role}}, by_passkey, persons, rule)
+        one_more = _add_passkeys({**own, _EXTRA_APPROVER: {requirement.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
         members = {
             signer.name
@@ -106,6 +116,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 
 
 def check_approved(tally: Tally) -> None:
+    """Raise an error unless the tally is approved. The error code says why it is not."""
     require(tally.request_is_valid, "request.invalid")
     require(not tally.cancelled_by, "ceremony.cancelled", signers=tally.cancelled_by)
     require(not tally.vetoed_by, "ceremony.vetoed", signers=tally.vetoed_by)
@@ -113,7 +124,10 @@ def check_approved(tally: Tally) -> None:
 
 
 def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
-    """C2.  A machine asks for a person, and only persons ask for exceptions."""
+    """Return whether the signer is allowed to make this request (C2).
+
+    A machine signer must act on behalf of a person, and only a person may waive checks or lift revocations.
+    """
     request = ceremony.request
     if not policy.roles_held(request.signer, ceremony.request_key) & rule.requesters:
         return False
@@ -123,39 +137,47 @@ def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
 
 
 def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
-    """C4.  Whoever has a machine that may ask would ask and approve; and an emergency needs people."""
+    """Return the machine signers whose approvals do not count (C4).
+
+    If a machine signer could both request and approve, whoever controls it could approve their own request.
+    Temporary actions are for emergencies, and must be approved by people.
+    """
     machines = (signer for signer in policy.signers if signer.machine)
     return {signer.name for signer in machines if rule.action.is_temporary or signer.roles & rule.requesters}
 
 
 def _roles_of_approvals(
-    ceremony: Ceremony, policy: Policy, rule: Rule, left_out: Set[str], void: Set[str]
+    ceremony: Ceremony, policy: Policy, rule: Rule, excluded: Set[str], void: Set[str]
 ) -> tuple[_Roles, _Roles]:
-    """C5.  Return the roles in which signers approved by their own keys, and those by passkeys."""
+    """Return the roles in which each signer approved (C5): first without passkeys, then with passkeys."""
     own: dict[str, set[str]] = defaultdict(set)
     by_passkey: dict[str, set[str]] = defaultdict(set)
     for decision in ceremony.decisions:
-        yes = decision.decision
-        if not isinstance(yes, Approval) or yes.signer in left_out or decision.key.id in void:
+        approval = decision.decision
+        if not isinstance(approval, Approval) or approval.signer in excluded or decision.key.id in void:
             continue
-        roles = yes.roles & policy.roles_held(yes.signer, decision.key)
+        roles = approval.roles & policy.roles_held(approval.signer, decision.key)
         for requirement in rule.quorum:
             if requirement.role not in roles:
                 continue
-            if decision.key.is_passkey:  # a page makes no checks, whatever it states
-                by_passkey[yes.signer].add(requirement.role)
-            elif requirement.checks <= yes.checks | ceremony.request.waivers:
-                own[yes.signer].add(requirement.role)
+            if decision.key.is_passkey:  # The approval page cannot run checks, whatever the approval claims.
+                by_passkey[approval.signer].add(requirement.role)
+            elif requirement.checks <= approval.checks | ceremony.request.waivers:
+                own[approval.signer].add(requirement.role)
     return dict(own), dict(by_passkey)
 
 
 def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule) -> _Roles:
-    """C6.  A changed page can get any passkey to sign, so persons must have looked on their own machines."""
-    looked = persons & own.keys()
-    is_small = count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
-    if len(looked) < (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS):
+    """Add the passkey approvals that count to the approvals in ``own`` (C6).
+
+    A compromised approval page can make a passkey sign anything. Passkeys therefore count only if enough
+    people have also approved with keys on their own computers.
+    """
+    reviewers = persons & own.keys()
+    is_small = count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
+    if len(reviewers) < (1 if is_small else MIN_NON_PASSKEY_APPROVERS):
         return own
-    checked = {role for name in looked for role in own[name]}
+    checked = {role for name in reviewers for role in own[name]}
     unchecked = {requirement.role for requirement in rule.quorum if requirement.checks} - checked
     added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in by_passkey.items()}
     return {**own, **added}

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a witness checks before it cosigns (W): the little that only a reader of the whole log can know.
+"""The checks that a witness runs on each log entry before it cosigns (W1 to W5).
 
-The coordinator and the audit run the same.  No consumer loads it.
+These rules cover what only a reader of the whole log can know: that a commit includes every decision that was
+logged in its ceremony, that a request is not reopened to escape a veto, and that a status entry reflects all
+outcomes. The coordinator and the audit run the same checks. Verifying a release does not need this module.
 """
 
 from collections.abc import Mapping
@@ -25,33 +27,37 @@ class PolicyEntryBody(JsonObject):
 
     signed: Inline[SignedPolicy]
     inherited: tuple[Outcome, ...]
-    """The outcomes of earlier logs, in the first entry of a log."""
+    """The outcomes carried over from earlier logs. This is empty except in the first entry of a log."""
 
 
 class WitnessState(Frozen):
-    """What is open, and one outcome for each commit; not the log itself."""
+    """What a witness needs in order to check the next entry. It does not include the entries themselves."""
 
     policy: Policy
-    """The one in force."""
+    """The active policy."""
     tree: Frontier
     at: datetime
-    """Of the last entry."""
+    """The time of the latest entry."""
     open: Mapping[str, Ceremony]
+    """The ceremonies that have not ended, keyed by request digest."""
     opened: Mapping[str, datetime]
-    """Each request under this policy with its expiry, at least until then."""
+    """The expiry of each request opened under this policy, by digest. Expired requests may be dropped."""
     outcomes: tuple[Outcome, ...]
     head: str
     settled: int
-    """How many outcomes there were at the last policy entry."""
+    """The number of outcomes that existed when the active policy was logged."""
 
     @property
     def checkpoint(self) -> Checkpoint:
-        """The only one that its witness may cosign now."""
+        """The checkpoint after the latest entry, which is the only checkpoint that the witness may cosign."""
         return Checkpoint(self.policy.log.origin, self.tree.size, self.tree.root())
 
 
 def open_ledger(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
-    """Return the ledger after the first entry that a witness reads."""
+    """Check the first entry that a witness reads, and return the witness's initial state.
+
+    The entry must contain a policy that was signed by the root with the digest ``pinned``, or by a successor.
+    """
     require(entry.type is EntryType.POLICY, "log.policy")
     body = read_body(entry, PolicyEntryBody)
     witness_state = _begin_log(open_policy(body.signed, pinned), body.inherited, entry)
@@ -59,49 +65,58 @@ def open_ledger(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
 
 
 def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> WitnessState:
-    """Return the ledger after one more entry, of this log or as the first of the next."""
+    """Check the next entry, which may also start a new log, and return the updated state.
+
+    ``at`` is the current time according to the witness's own clock.
+
+    Raises:
+        QuorumsealError: The entry breaks a rule, so the witness must not cosign a checkpoint that includes
+            it.
+    """
     require(witness_state.at <= entry.at, "log.time")  # W1
     match entry.type:
         case EntryType.POLICY:
-            witness_state = _adopt(witness_state, entry)
+            witness_state = _adopt_policy(witness_state, entry)
         case EntryType.STATEMENT if entry.previous is None:
-            witness_state = _open(witness_state, entry)
+            witness_state = _apply_request(witness_state, entry)
         case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
-            witness_state = _continue(witness_state, entry)
+            witness_state = _continue_ceremony(witness_state, entry)
         case EntryType.STATUS:
             require(entry.holds_head(witness_state.head), "log.status")  # W4
         case _:
-            pass  # a note, for the coordinator's own rules
+            pass  # Only W1 applies to notes, which exist for the coordinator's own rules.
     return _record(witness_state, entry, at)
 
 
 def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessState:
-    # W1.
+    """Check an entry's time and policy (W1), and add the entry to the Merkle tree."""
     require(entry.at - MAX_CLOCK_SKEW <= at, "log.time")
     require(entry.policy == witness_state.policy.digest, "log.policy")
     tree, _ = witness_state.tree.extend([leaf_hash(entry.data)])
     return replace(witness_state, tree=tree, at=entry.at)
 
 
-def _adopt(witness_state: WitnessState, entry: Entry) -> WitnessState:
+def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
     body, old = read_body(entry, PolicyEntryBody), witness_state.policy
     new = open_policy(body.signed, old.root)
 
-    # W5.  Policies may have been lost with the log, but no revocation, and no release by accident.
+    # A new origin starts a new log (W5). Policies may have been lost with the old log, but the new log must
+    # inherit every revocation that is still in effect, and every outcome since the last policy entry.
     if new.log.origin != old.log.origin:
         require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
-        running = {
+        active_revocations = {
             outcome
             for outcome in witness_state.outcomes
             if outcome.revocation and outcome.revocation.holds_at(entry.at)
         }
         require(
-            {*running, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),
+            {*active_revocations, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),
             "log.outcomes",
         )
         return _begin_log(new, body.inherited, entry)
 
-    # W2.  A draft may be older than the newest outcomes, but by one policy at most: see V3.
+    # Outcomes can be added while a policy is being signed, so ``seen`` may lag behind. It must still cover
+    # all outcomes before the previous policy entry (W2), which V3 relies on.
     heads = heads_of(witness_state.outcomes)
     require(new.history == old.lineage, "log.policy")
     require(new.seen in heads[witness_state.settled :] and not body.inherited, "log.outcomes")
@@ -110,7 +125,7 @@ def _adopt(witness_state: WitnessState, entry: Entry) -> WitnessState:
 
 
 def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
-    """W5.  The root has signed what is inherited, by its head."""
+    """Start a new log (W5). The policy's ``seen`` head authenticates the inherited outcomes."""
     heads = heads_of(inherited)
     require(policy.seen == heads[-1], "log.outcomes")
     _check_good_until(policy, heads)
@@ -127,16 +142,19 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
 
 
 def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
-    """Refuse a head of another list: verifiers would refuse every release that the key ever approved."""
+    """Require each revoked key's ``good_until`` to be a head of this log's outcomes.
+
+    Given any other head, verifiers would treat the key as revoked for every release that it ever approved.
+    """
     require({key.good_until for key in policy.revoked_keys} <= set(heads), "log.outcomes")
 
 
-def _open(witness_state: WitnessState, entry: Entry) -> WitnessState:
-    """W3.  A request that opened again would leave its veto behind."""
+def _apply_request(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    """Open a ceremony (W3). A request can be opened only once, because reopening it would discard a veto."""
     ceremony = open_ceremony(witness_state.policy, entry)
     request = ceremony.request
     require(request.digest not in witness_state.opened and entry.at < request.expires, "log.ceremony")
-    unexpired = {name: expires for name, expires in witness_state.opened.items() if entry.at < expires}
+    unexpired = {digest: expires for digest, expires in witness_state.opened.items() if entry.at < expires}
     return replace(
         witness_state,
         open={**witness_state.open, request.digest: ceremony},
@@ -144,18 +162,22 @@ def _open(witness_state: WitnessState, entry: Entry) -> WitnessState:
     )
 
 
-def _continue(witness_state: WitnessState, entry: Entry) -> WitnessState:
-    """W3.  No commit is skipped, or a witness that cannot read one would keep another list of outcomes."""
-    name = entry.ceremony or ""
-    require(name in witness_state.open, "log.ceremony")
+def _continue_ceremony(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    """Apply a decision, commit, or abort to an open ceremony (W3).
+
+    An invalid commit is an error and is never skipped. Otherwise, a witness that could not verify the commit
+    would end up with a different list of outcomes than the other witnesses.
+    """
+    digest = entry.ceremony or ""
+    require(digest in witness_state.open, "log.ceremony")
     others = dict(witness_state.open)
-    ceremony = others.pop(name)
+    ceremony = others.pop(digest)
     if entry.type is EntryType.ABORT:
         check_continues(ceremony, entry)
         return replace(witness_state, open=others)
     require(entry.at < ceremony.request.expires, "log.ceremony")
     if entry.type is EntryType.STATEMENT:
-        return replace(witness_state, open={**others, name: add_decision(ceremony, entry)})
+        return replace(witness_state, open={**others, digest: add_decision(ceremony, entry)})
     outcome = commit_ceremony(ceremony, entry).outcome
     outcomes, head = (*witness_state.outcomes, outcome), next_head(witness_state.head, outcome)
     return replace(witness_state, open=others, outcomes=outcomes, head=head)

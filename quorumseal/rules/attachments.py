@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Free text, findings and evidence.  Every agent keeps the log for ever, so these stay outside it."""
+"""Attachments: free text, findings, and evidence files that a statement refers to by digest.
+
+Every agent keeps a permanent copy of the log, so attachments are stored outside it, where they can be erased.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -13,21 +16,25 @@ from quorumseal.rules.notes import attachments_of, request_notes, require_readab
 
 SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20
-"""With one statement."""
+"""The limit on the total size of one statement's attachments."""
 MAX_TEXT_BYTES: Final = 256 << 10
-"""Of an attachment that is no evidence: a reason, a report, or findings."""
+"""The size limit for an attachment other than evidence, such as a reason, a report, or findings."""
 
 
 class Attachment(JsonObject):
-    """Bytes that a statement names by their digest.  They can be erased, and the digest betrays nothing."""
+    """Salted content that a statement refers to by digest.
+
+    The random salt prevents anyone from recovering erased content by hashing guesses and comparing them with
+    the digest, which stays in the log.
+    """
 
     data: Base64
-    """A salt, then the content."""
+    """The salt, followed by the content."""
 
     @classmethod
     def of(cls, content: bytes, *, salt: bytes) -> "Attachment":
         if len(salt) != SALT_BYTES:
-            raise ValueError(f"a salt has {SALT_BYTES} bytes")
+            raise ValueError(f"a salt must be {SALT_BYTES} bytes long")
         return cls(data=salt + content)
 
     @property
@@ -40,7 +47,10 @@ class Attachment(JsonObject):
 
 
 def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -> None:
-    """Refuse attachments that a statement does not name, or that are too large.  Any may be missing."""
+    """Reject attachments that are too large or that the statement does not refer to.
+
+    An attachment that the statement refers to may be missing.
+    """
     sizes = {attachment.digest: len(attachment.data) for attachment in attachments}
     require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
     require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deadlines as people say them: ``3d`` by the clock, ``3bd`` or ``8bh`` by working time.
+"""Durations for deadlines, in elapsed time (``3d``) or in business days and hours (``3bd``, ``8bh``).
 
-The requester resolves working time once; everybody else reads instants.
+The requester's agent converts a duration to a timestamp once, and signs the timestamp. Other parties never
+repeat the calculation, so they cannot disagree about time zones or holidays.
 """
 
 import re
@@ -18,9 +19,9 @@ DAYS: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday
 MAX_SPAN_DAYS: Final = 366
 
 _SECONDS: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1}
-_SPAN: Final = re.compile(r"(0|[1-9][0-9]{0,7})([dhms])|([1-9][0-9]{0,3})b([dh])")
+_DURATION: Final = re.compile(r"(0|[1-9][0-9]{0,7})([dhms])|([1-9][0-9]{0,3})b([dh])")
 _ZONE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_+/-]{0,63}")
-_HOUR: Final = re.compile(r"(?:[01][0-9]|2[0-3]):[0-5][0-9]")
+_TIME_OF_DAY: Final = re.compile(r"(?:[01][0-9]|2[0-3]):[0-5][0-9]")
 
 
 class BusinessDuration(Frozen):
@@ -31,19 +32,22 @@ class BusinessDuration(Frozen):
 
 
 def read_span(text: str) -> timedelta | BusinessDuration:
-    """Read ``90s``, ``10m``, ``72h``, ``3d``, ``3bd`` or ``8bh``."""
-    found = _SPAN.fullmatch(text)
-    if found is None:
-        raise FormatError(f"write a time such as 10m, 72h, 3d or 3bd (business days), not {quoted(text)}")
-    if found[3]:
-        return BusinessDuration(count=int(found[3]), in_days=found[4] == "d")
-    span = timedelta(seconds=int(found[1]) * _SECONDS[found[2]])
+    """Parse a duration such as ``90s``, ``10m``, ``72h``, ``3d``, ``3bd``, or ``8bh``."""
+    match = _DURATION.fullmatch(text)
+    if match is None:
+        raise FormatError(
+            f"expected a duration like 10m, 72h, 3d, or 3bd (business days), got {quoted(text)}"
+        )
+    if match[3]:
+        return BusinessDuration(count=int(match[3]), in_days=match[4] == "d")
+    span = timedelta(seconds=int(match[1]) * _SECONDS[match[2]])
     if span > timedelta(days=MAX_SPAN_DAYS):
-        raise FormatError(f"{quoted(text)} is more than a year")
+        raise FormatError(f"the duration {quoted(text)} is more than a year")
     return span
 
 
 def write_span(span: timedelta | BusinessDuration) -> str:
+    """Format a duration as ``read_span`` parses it, using the largest unit that divides it evenly."""
     if isinstance(span, BusinessDuration):
         return f"{span.count}{'bd' if span.in_days else 'bh'}"
     seconds = int(span.total_seconds())
@@ -55,58 +59,69 @@ Span: TypeAlias = Annotated[timedelta | BusinessDuration, text_format(read_span,
 
 
 class BusinessCalendar(JsonObject):
-    """When an organization works.  It lists its own holidays, so all programs agree."""
+    """An organization's working hours. Holidays are listed explicitly, so that all programs agree on them."""
 
     zone: str = "UTC"
     days: tuple[str, ...] = DAYS[:5]
     starts: str = "09:00"
     ends: str = "17:00"
     holidays: tuple[str, ...] = ()
-    """Such as ``2027-01-01``."""
+    """Dates in ISO 8601 format, such as ``2027-01-01``."""
 
     def check(self) -> None:
         if not _ZONE.fullmatch(self.zone):
-            raise FormatError(f"{quoted(self.zone)} is no time zone such as Europe/Lisbon")
+            raise FormatError(f"expected a time zone such as Europe/Lisbon, got {quoted(self.zone)}")
         if not self.days or not set(self.days) <= set(DAYS):
-            raise FormatError(f"working days are some of {', '.join(DAYS)}")
-        if not (_HOUR.fullmatch(self.starts) and _HOUR.fullmatch(self.ends) and self.starts < self.ends):
-            raise FormatError("work starts at a time such as 09:00, and ends later on that day")
+            raise FormatError(f"working days must be one or more of {', '.join(DAYS)}")
+        if not (
+            _TIME_OF_DAY.fullmatch(self.starts)
+            and _TIME_OF_DAY.fullmatch(self.ends)
+            and self.starts < self.ends
+        ):
+            raise FormatError("working hours must be times such as 09:00, with the start before the end")
         for holiday in self.holidays:
             if not _is_date(holiday):
-                raise FormatError(f"{quoted(holiday)} is no date such as 2027-01-01")
+                raise FormatError(f"expected a date such as 2027-01-01, got {quoted(holiday)}")
 
 
 def add_span(start: datetime, span: Span, calendar: BusinessCalendar, zone: tzinfo) -> datetime:
-    """Return when a span ends.  The caller loads the calendar's zone: no pure function knows its rules.
+    """Return the time at which a duration that begins at ``start`` ends.
 
-    A business day ends with its work: from Tuesday at 11:00, ``1bd`` is Wednesday's end.
+    A duration in business days ends at the close of business. For example, ``1bd`` from Tuesday at 11:00 ends
+    when work ends on Wednesday. The caller loads the calendar's time zone and passes it as ``zone``, because
+    this package does not read files.
     """
-    start = start.astimezone(UTC)  # in a local zone, Python would ignore a change to summer time
+    # Python's arithmetic in a local time zone would ignore a change to or from daylight saving time.
+    start = start.astimezone(UTC)
     if isinstance(span, timedelta):
         return start + span
     today = start.astimezone(zone).date()
     if span.in_days:
         _, ends = next(islice(shifts(calendar, zone, today + timedelta(days=1)), span.count - 1, None))
         return ends
-    left, coming = timedelta(hours=span.count), shifts(calendar, zone, today)
+    remaining, working_days = timedelta(hours=span.count), shifts(calendar, zone, today)
     while True:
-        starts, ends = next(coming)
+        starts, ends = next(working_days)
         starts = min(max(starts, start), ends)
-        if left <= ends - starts:
-            return starts + left
-        left -= ends - starts
+        if remaining <= ends - starts:
+            return starts + remaining
+        remaining -= ends - starts
 
 
 def shifts(calendar: BusinessCalendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
-    """Yield when work starts and ends on each working day, for a year; then refuse."""
+    """Yield the start and end of each working day, in UTC, beginning with the date ``first``.
+
+    Raises:
+        QuorumsealError: ``request.working_time``, if the caller iterates more than a year ahead.
+    """
     for offset in range(MAX_SPAN_DAYS):
         day = first + timedelta(days=offset)
         if DAYS[day.weekday()] in calendar.days and day.isoformat() not in calendar.holidays:
-            yield _instant_of(day, calendar.starts, zone), _instant_of(day, calendar.ends, zone)
+            yield _to_utc(day, calendar.starts, zone), _to_utc(day, calendar.ends, zone)
     raise QuorumsealError("request.working_time")
 
 
-def _instant_of(day: date, hour: str, zone: tzinfo) -> datetime:
+def _to_utc(day: date, hour: str, zone: tzinfo) -> datetime:
     return datetime.combine(day, time.fromisoformat(hour), tzinfo=zone).astimezone(UTC)
 
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A ceremony with all that the log says about it."""
+"""The full record of a ceremony, and functions that load such records from the store.
+
+The kernel's ``Ceremony`` contains only a request and its decisions. ``CeremonyState`` adds what else the log
+says about the request: its extensions, reminders, and reports, how it ended, and who witnessed its commit.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -35,7 +39,7 @@ _Declaration = TypeVar("_Declaration", Extension, Reminder, Report)
 
 
 class EndReason(StrEnum):
-    """How a ceremony ends."""
+    """The reason why a ceremony ended."""
 
     COMMITTED = "committed"
     REJECTED = "rejected"
@@ -43,11 +47,11 @@ class EndReason(StrEnum):
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
     VOID = "void"
-    """A key that it needs is blocked, another policy came, or the quota of break-glass is used up."""
+    """A required key was blocked, the policy changed, or the quota of break-glass releases was used up."""
 
 
 class LoggedDeclaration(Frozen):
-    """A declaration about a ceremony, and when it was logged."""
+    """An extension, reminder, or report, with the time at which it was logged."""
 
     at: datetime
     declaration: Extension | Reminder | Report
@@ -62,23 +66,23 @@ class Interruption(JsonObject):
 
 
 class CeremonyState(Frozen, kw_only=True):
-    """A ceremony, its declarations, its end, and who witnessed its commit."""
+    """A request and its decisions, along with its declarations, its end, and the witnesses of its commit."""
 
     ceremony: Ceremony
     notes: RequestNotes | Unreadable
     opening: Tally
-    """How it stood before any decision, with no key blocked."""
+    """The tally before any decision was made, ignoring key blocks. It shows who is eligible to approve."""
     chain: tuple[StoredEntry, ...]
-    """The request, one entry for each decision, and then perhaps the commit or abort."""
+    """The ceremony's entries: the request, each decision, and the commit or abort entry if there is one."""
     declared: tuple[LoggedDeclaration, ...] = ()
     ending: EndReason | None = None
     ended_at: datetime | None = None
     witnessed: Mapping[str, datetime]
-    """When each witness first cosigned its commit."""
+    """The time at which each witness first cosigned the commit, keyed by witness name."""
 
     @classmethod
     def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
-        """Return the case of a request that has just been logged."""
+        """Return the state of a ceremony whose request has just been logged."""
         notes, opening = request_notes(ceremony.request), count(ceremony, ceremony.policy)
         return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
 
@@ -88,7 +92,7 @@ class CeremonyState(Frozen, kw_only=True):
 
     @property
     def release(self) -> str:
-        """As commands name it."""
+        """The release's name as it is written on the command line: ``product@version``."""
         return release_name(self.request)
 
     @property
@@ -97,17 +101,17 @@ class CeremonyState(Frozen, kw_only=True):
 
     @property
     def is_interrupted(self) -> bool:
-        """Whether a new policy ended it. Every other ending has a commit or an abort entry."""
+        """Whether a new policy ended the ceremony. In all other cases, a commit or abort entry ends it."""
         return self.ending is not None and self.chain[-1].entry.type is EntryType.STATEMENT
 
     @property
     def has_rejection(self) -> bool:
-        """Whether anybody rejected, vetoed, or canceled it."""
+        """Whether anybody rejected, vetoed, or canceled the request."""
         return any(isinstance(signed.decision, Rejection) for signed in self.ceremony.decisions)
 
     @property
     def objectors(self) -> set[str]:
-        """Who rejected it.  A requester who cancels objects to nothing."""
+        """The signers who rejected the request, except for requesters, whose rejection is a cancellation."""
         decisions = (decision.decision for decision in self.ceremony.decisions)
         return {
             decision.signer for decision in decisions if isinstance(decision, Rejection)
@@ -115,7 +119,7 @@ class CeremonyState(Frozen, kw_only=True):
 
     @property
     def is_witnessed(self) -> bool:
-        """Whether it has a bundle."""
+        """Whether enough witnesses have cosigned the commit for a bundle to be built."""
         return len(self.witnessed) >= self.ceremony.policy.log.threshold
 
     @property
@@ -127,32 +131,40 @@ class CeremonyState(Frozen, kw_only=True):
         return min(max([self.notes.deadline, *extended]), self.request.expires)
 
     def has_decision(self, digest: str) -> bool:
-        """A decision counts only in its own ceremony, so no store need be asked."""
+        """Return whether this ceremony already contains the decision with the given digest."""
         return any(decision.decision.digest == digest for decision in self.ceremony.decisions)
 
     def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
-        return [each.declaration for each in self.declared if isinstance(each.declaration, kind)]
+        """Return the ceremony's declarations of one type, oldest first."""
+        return [logged.declaration for logged in self.declared if isinstance(logged.declaration, kind)]
 
 
 def release_name(request: Request) -> str:
+    """Return a request's release as it is written on the command line: ``product@version``."""
     return f"{request.product}@{request.version}"
 
 
 def load_case(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
-    """Return a case as it stands, or as it stood before a position."""
+    """Rebuild a ceremony from the store, given the digest of its request.
+
+    If ``before`` is given, entries at that position or later are ignored.
+
+    Raises:
+        QuorumsealError: ``ceremony.unknown``, if the log does not contain the request.
+    """
     found = history.find(index_keys.ceremony(request), before=before)
     require(bool(found), "ceremony.unknown", request=request)
     policy = load_policy(history, found[0].entry.policy).policy
-    return reduce(_continue, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
+    return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
 
 
 def resume_case(history: LogHistory, ceremony_state: CeremonyState, position: int) -> CeremonyState:
-    """Return a case as it stands, from how it stood before a position."""
+    """Bring a ceremony that was loaded earlier up to date, by applying its entries from ``position`` on."""
     found = history.find(index_keys.ceremony(ceremony_state.request.digest))
-    return reduce(_continue, (stored for stored in found if stored.position >= position), ceremony_state)
+    return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony_state)
 
 
-def _continue(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
+def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
     entry = logged.entry
     match entry.type:
         case EntryType.STATEMENT:
@@ -164,11 +176,14 @@ def _continue(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonySta
         case EntryType.POLICY:
             return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
         case EntryType.NOTE if entry.ceremony is None:
-            seen = open_sighting(entry, ceremony_state.ceremony.policy.log)
-            return replace(ceremony_state, witnessed={**ceremony_state.witnessed, seen.witness: seen.at})
+            cosignature = open_sighting(entry, ceremony_state.ceremony.policy.log)
+            return replace(
+                ceremony_state, witnessed={**ceremony_state.witnessed, cosignature.witness: cosignature.at}
+            )
         case EntryType.NOTE:
             declaration = read_declaration(read_body(entry, Envelope).payload)
-            assert not isinstance(declaration, KeyBlock)  # noqa: S101 - it has no ceremony's label
+            # Key blocks are never indexed under a ceremony.
+            assert not isinstance(declaration, KeyBlock)  # noqa: S101
             return replace(
                 ceremony_state,
                 declared=(*ceremony_state.declared, LoggedDeclaration(at=entry.at, declaration=declaration)),
@@ -183,7 +198,10 @@ def _continue(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonySta
 
 
 def ending_of(entry: Entry) -> EndReason:
-    """Return what a commit or an abort says.  Why it was aborted is only the coordinator's word."""
+    """Return the end reason that a commit or abort entry records.
+
+    The reason in an abort entry is reported by the coordinator and is not verified here.
+    """
     if entry.type is EntryType.COMMIT:
         return EndReason.COMMITTED
     aborts = (reason for reason in EndReason if reason is not EndReason.COMMITTED)
@@ -191,12 +209,12 @@ def ending_of(entry: Entry) -> EndReason:
 
 
 def cases_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
-    """Return all cases of a version, the oldest first."""
+    """Return all ceremonies for one version of a product, oldest first."""
     return labelled_cases(history, index_keys.requests(product, version))
 
 
 def labelled_cases(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
-    """Return the cases of the requests or commits with a label, the oldest first."""
+    """Return the ceremonies of the request or commit entries that have an index key, oldest first."""
     found = history.find(label, newest=newest)
     return [load_case(history, stored.entry.ceremony or "") for stored in found]
 
@@ -204,7 +222,10 @@ def labelled_cases(history: LogHistory, label: str, *, newest: int | None = None
 def newest_releases(
     history: LogHistory, most: int, *, product: str | None = None, before: int | None = None
 ) -> list[tuple[int, str, str]]:
-    """Return position, product and version of releases, by their first request, the newest first."""
+    """Return up to ``most`` requested versions as (position, product, version), newest first.
+
+    The position is that of the version's first request, whether or not the request was approved.
+    """
     found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
     requests = (
         (stored.position, read_payload(read_body(stored.entry, Envelope).payload, Request))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which commits and status entries still need a witness.
+"""Verifies witnesses' cosignatures, and tracks which commit and status entries still need them.
 
-A cosignature counts only if the bundle or status file that has it will verify (V5, S1).
+A cosignature is counted only if a bundle or status file that includes it would pass verification (V5, S1).
 """
 
 from datetime import datetime
@@ -19,14 +19,14 @@ from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Origin, Ut
 
 
 class CosignatureNote(JsonObject):
-    """The body of a ``note`` entry."""
+    """The body of a note entry that records a cosignature."""
 
     cosigned: Utf8
-    """A checkpoint with two lines: the log's, and one witness's."""
+    """A signed checkpoint with exactly two signature lines: the log's, followed by one witness's."""
 
 
 class VerifiedCosignature(Frozen):
-    """One witness's verified word that it saw a tree."""
+    """A witness's cosignature on a checkpoint, after its signature has been verified."""
 
     witness: str
     key: Key
@@ -36,6 +36,7 @@ class VerifiedCosignature(Frozen):
 
 
 def open_sighting(entry: Entry, log: LogConfig) -> VerifiedCosignature:
+    """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
     note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]
     witness = next((witness for witness in log.witnesses if names == [log.origin, witness.name]), None)
@@ -51,16 +52,19 @@ def open_sighting(entry: Entry, log: LogConfig) -> VerifiedCosignature:
 
 
 class UnwitnessedCommit(JsonObject):
-    """A commit that can still get a bundle."""
+    """A commit that does not have enough cosignatures for a bundle yet, but can still get them."""
 
     position: int
     request: Digest
     until: datetime
+    """The time from which a cosignature comes too late, because the request or the policy has expired."""
     missing: int
+    """The number of cosignatures that are still needed."""
     witnesses: frozenset[Origin]
-    """Who can still help."""
+    """The witnesses who have not cosigned yet and whose cosignature would count."""
 
     def awaits(self, witness: str, at: datetime) -> bool:
+        """Return whether a cosignature by this witness at this time would count for the commit."""
         return witness in self.witnesses and at < self.until
 
 
@@ -69,36 +73,46 @@ class CosignedStatus(JsonObject):
 
     witness: Origin
     status: int
+    """The position of the status entry."""
     note: int
-    """Both are positions."""
+    """The position of the note entry that contains the cosignature."""
 
 
 class CosignatureTracker(JsonObject):
-    """A cosignature covers all earlier status entries, so one position for each witness is enough."""
+    """Tracks the commit and status entries that are waiting for cosignatures.
+
+    A cosignature covers all earlier entries, so it is enough to remember one status entry per witness. The
+    tracker is immutable, and each ``with_`` method returns an updated copy.
+    """
 
     commits: tuple[UnwitnessedCommit, ...] = ()
     last_status: int | None = None
-    """The position of the newest under this policy."""
+    """The position of the newest status entry under the active policy."""
     last_status_at: datetime | None = None
     ahead: tuple[CosignedStatus, ...] = ()
-    """Fewer than the threshold, and beyond the witnessed status."""
+    """The cosignatures on entries newer than ``witnessed_status``. There are fewer than the threshold."""
     proving: tuple[CosignedStatus, ...] = ()
-    """Those that make the witnessed status, which may be of an earlier policy."""
+    """The cosignatures that prove ``witnessed_status``, which may belong to an earlier policy."""
 
     @property
     def witnessed_status(self) -> int:
-        """Its position, or -1."""
+        """The position of the newest status entry that has enough cosignatures, or -1 if there is none."""
         return min((cosigned_status.status for cosigned_status in self.proving), default=-1)
 
     @property
     def is_waiting(self) -> bool:
+        """Whether any commit or status entry still needs a cosignature."""
         return bool(self.commits) or (self.last_status or -1) > self.witnessed_status
 
     def lacks_status(self, witness: str, position: int | None) -> bool:
-        own = (cosigned_status.status for cosigned_status in self.ahead if cosigned_status.witness == witness)
-        return position is not None and position > max(own, default=self.witnessed_status)
+        """Return whether the status entry at ``position`` still needs a cosignature from this witness."""
+        own_positions = (
+            cosigned_status.status for cosigned_status in self.ahead if cosigned_status.witness == witness
+        )
+        return position is not None and position > max(own_positions, default=self.witnessed_status)
 
     def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> "CosignatureTracker":
+        """Start tracking a new commit entry, and drop the commits whose time has run out."""
         request, policy = ceremony.request, ceremony.policy
         commit = UnwitnessedCommit(
             position=position,
@@ -108,40 +122,46 @@ class CosignatureTracker(JsonObject):
             witnesses=frozenset(witness.name for witness in policy.log.witnesses),
         )
         return replace(
-            self,
-            commits=tuple(
-                unwitnessed_commit
-                for unwitnessed_commit in (*self.commits, commit)
-                if at < unwitnessed_commit.until
-            ),
+            self, commits=tuple(tracked for tracked in (*self.commits, commit) if at < tracked.until)
         )
 
     def with_status(self, position: int, at: datetime) -> "CosignatureTracker":
+        """Record a new status entry, and drop the commits whose time has run out."""
         commits = tuple(commit for commit in self.commits if at < commit.until)
         return replace(self, commits=commits, last_status=position, last_status_at=at)
 
     def with_log(self, old: LogConfig, new: LogConfig) -> "CosignatureTracker":
-        """A bundle is judged by its own policy, so only what both policies list can still help it."""
+        """Apply a policy change.
+
+        A bundle is verified against the policy of its request, so a waiting commit can now get cosignatures
+        only from witnesses that both policies list. Commits that can no longer get enough are dropped.
+        """
         if (old.origin, old.key) != (new.origin, new.key):
             return CosignatureTracker()
-        kept = {witness.name for witness in new.witnesses if witness in old.witnesses}
-        commits = (replace(commit, witnesses=commit.witnesses & kept) for commit in self.commits)
+        remaining = {witness.name for witness in new.witnesses if witness in old.witnesses}
+        commits = (replace(commit, witnesses=commit.witnesses & remaining) for commit in self.commits)
         possible = tuple(commit for commit in commits if len(commit.witnesses) >= commit.missing)
         return CosignatureTracker(commits=possible, proving=self.proving)
 
-    def with_commits_seen(self, witness: str, seen: frozenset[str]) -> "CosignatureTracker":
+    def with_commits_seen(self, witness: str, requests: frozenset[str]) -> "CosignatureTracker":
+        """Record that a witness has cosigned the commits of the requests with the given digests."""
         commits = (
             replace(commit, missing=commit.missing - 1, witnesses=commit.witnesses - {witness})
-            if commit.request in seen
+            if commit.request in requests
             else commit
             for commit in self.commits
         )
         return replace(self, commits=tuple(commit for commit in commits if commit.missing))
 
-    def with_status_seen(self, seen: CosignedStatus, threshold: int) -> "CosignatureTracker":
+    def with_status_seen(self, cosigned: CosignedStatus, threshold: int) -> "CosignatureTracker":
+        """Record a cosignature on a status entry, and advance ``witnessed_status`` if there are enough."""
         ahead = (
-            *(cosigned_status for cosigned_status in self.ahead if cosigned_status.witness != seen.witness),
-            seen,
+            *(
+                cosigned_status
+                for cosigned_status in self.ahead
+                if cosigned_status.witness != cosigned.witness
+            ),
+            cosigned,
         )
         if len(ahead) < threshold:
             return replace(self, ahead=ahead)

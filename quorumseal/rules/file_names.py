@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The names that a request may give its files: the same on every system, whole on screens, and no code.
+"""Restrictions on the file names in a request.
 
-Format 1 allows more, since no verifier may depend on a version of Unicode.
+A name must refer to the same file on every operating system, must be fully visible on screen, and must not
+contain shell syntax. Otherwise, a malicious requester could disguise one file as another, or inject commands
+into a script that handles the release.
+
+The signed format allows more names than this module does, because these checks depend on the Unicode version,
+and verifiers must give the same answer regardless of their Unicode version.
 """
 
 import re
@@ -16,24 +21,28 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.unsafe_characters import is_invisible
 
 MAX_FILE_NAME_BYTES: Final = 255
-"""Of one directory or file, on the usual file systems."""
+"""The limit that common file systems place on the name of a single file or directory."""
 
 _FORBIDDEN: Final = frozenset(punctuation) - frozenset("!()+,-.=@^_~")
-"""Windows forbids some.  By the others, a shell or rpmsign reads a name as code."""
+"""Punctuation that Windows forbids, or that a shell or rpmsign would interpret as code."""
 _WINDOWS_DEVICE: Final = re.compile(r"(?:con|prn|aux|nul|(?:com|lpt)[0-9¹²³]) *(?:\..*)?")
-_HIDES: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
-"""A hidden file, an option, or a name that Windows or a screen shortens."""
+_MISLEADING: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
+"""Matches a name that is hidden, looks like an option, or loses characters on Windows or on screen."""
 
 
 def check_artifact_names(artifacts: Sequence[Subject]) -> None:
-    """An image lies in no directory, so its platforms may be named below it."""
+    """Check the names of a request's artifacts.
+
+    A container image is not a file, so its name may also be a prefix of its platforms' names. Image names are
+    therefore checked one at a time.
+    """
     check_names([subject.name for subject in artifacts if not subject.uri])
     for image in (subject for subject in artifacts if subject.uri):
         check_names([image.name])
 
 
 def check_names(paths: Sequence[str]) -> None:
-    """Refuse a name that misleads, and two that cannot lie in one directory."""
+    """Reject misleading or unportable paths, and paths that collide on a case-insensitive file system."""
     for path in paths:
         for part in path.split("/"):
             _check_part(part, path)
@@ -48,6 +57,6 @@ def _check_part(part: str, path: str) -> None:
     for character in part:
         if character in _FORBIDDEN or is_invisible(character):
             raise QuorumsealError("request.name_character", name=path, character=character)
-    require(not _HIDES.search(part), "request.name_ends", name=path)
+    require(not _MISLEADING.search(part), "request.name_ends", name=path)
     is_portable = len(part.encode()) <= MAX_FILE_NAME_BYTES and normalize("NFC", part) == part
     require(is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()), "request.name_portable", name=path)

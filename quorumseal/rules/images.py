@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which artifacts of a request are images, and which are files."""
+"""Separates a request's artifacts into container images, which have a ``uri``, and files, which do not."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -11,15 +11,15 @@ IMAGE_SCHEME: Final = "oci://"
 
 
 class RequestedImage(Frozen):
-    """The artifacts that have one ``uri``."""
+    """A container image in a request, made up of all the artifacts that share one ``uri``."""
 
     uri: str
     subjects: tuple[Subject, ...]
-    """The image, then each of its platforms."""
+    """The artifact for the image as a whole, followed by one artifact for each of its platforms."""
 
     @property
     def address(self) -> str:
-        """What people write after ``docker pull``, in the requester's words."""
+        """The image reference for ``docker pull``, as the requester wrote it. It is not verified."""
         return self.uri.removeprefix(IMAGE_SCHEME)
 
     @property
@@ -28,28 +28,32 @@ class RequestedImage(Frozen):
 
     @property
     def digest(self) -> str:
-        """Of the whole image, with all platforms."""
+        """The digest of the image as a whole, which covers all of its platforms."""
         return digest_text(self.subjects[0])
 
     @property
     def pinned(self) -> str:
-        """The address by digest, which stays valid if the tag moves."""
-        place = self.address.partition("@")[0]
-        repository, _, tag = place.rpartition(":")
-        return f"{repository if repository and '/' not in tag else place}@{self.digest}"
+        """The image reference with a digest instead of a tag, which stays valid if the tag is moved."""
+        reference = self.address.partition("@")[0]
+        repository, _, tag = reference.rpartition(":")
+        return f"{repository if repository and '/' not in tag else reference}@{self.digest}"
 
 
 def digest_text(artifact: Subject) -> str:
+    """Return an artifact's digest in the form ``sha256:<hex>``."""
     return f"sha256:{artifact.digest.sha256.hex()}"
 
 
 def images_in(artifacts: Iterable[Subject]) -> tuple[RequestedImage, ...]:
-    found: dict[str, list[Subject]] = {}
-    for artifact in sorted(artifacts, key=lambda subject: subject.name):  # an image, then its platforms
+    """Group the artifacts that have a ``uri`` into container images."""
+    by_uri: dict[str, list[Subject]] = {}
+    # Sorting by name puts each image before its platforms.
+    for artifact in sorted(artifacts, key=lambda subject: subject.name):
         if artifact.uri:
-            found.setdefault(artifact.uri, []).append(artifact)
-    return tuple(RequestedImage(uri=uri, subjects=tuple(subjects)) for uri, subjects in found.items())
+            by_uri.setdefault(artifact.uri, []).append(artifact)
+    return tuple(RequestedImage(uri=uri, subjects=tuple(subjects)) for uri, subjects in by_uri.items())
 
 
 def files_in(artifacts: Iterable[Subject]) -> tuple[Subject, ...]:
+    """Return the artifacts that are files, as opposed to container images."""
     return tuple(artifact for artifact in artifacts if not artifact.uri)

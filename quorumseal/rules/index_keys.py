@@ -1,11 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""By what a store finds entries.  ``state`` labels an entry only with what it counts for."""
+"""The index keys, also called labels, under which a store finds log entries.
+
+``quorumseal.rules.state`` assigns the keys when it saves an entry. It assigns a key only if the entry takes
+effect in that role, so the results of a lookup do not need to be validated again. The keys are stored in
+databases, so their text must not change.
+"""
 
 from typing import Final
 
 POLICIES: Final = "policies"
 LOGS: Final = "logs"
-"""The first entry of each."""
+"""The key for the first entry of each log."""
 COMMITS: Final = "commits"
 STATUSES: Final = "statuses"
 BLOCKS: Final = "blocks"
@@ -13,58 +18,70 @@ COSIGNATURES: Final = "cosignatures"
 
 
 def ceremony(request: str) -> str:
-    """Its chain, its declarations, the cosignatures of its commit, and a policy that cut it short."""
+    """Return the key for all entries that affect the ceremony of the request with this digest.
+
+    These are the ceremony's own entries, its declarations, the cosignatures on its commit, and the policy
+    entry that interrupted it, if any.
+    """
     return f"ceremony {request}"
 
 
 def statement(digest: str) -> str:
-    """A request, decision or declaration, where it counts."""
+    """Return the key for the entry in which a request, decision, or declaration took effect."""
     return f"statement {digest}"
 
 
 def requests(product: str, version: str) -> str:
+    """Return the key for all requests about one version of a product."""
     return f"requests {product} {version}"
 
 
 def releases(product: str | None = None) -> str:
-    """The first request for each version."""
+    """Return the key for the first request about each version, of one product or of all products."""
     return f"releases {product}" if product else "releases"
 
 
 def failures(key_id: str) -> str:
-    """The aborts of the requests that a key signed."""
+    """Return the key for the abort entries of the requests that were signed with ``key_id``."""
     return f"failures {key_id}"
 
 
 def released(product: str, version: str | None = None) -> str:
-    """The commits of releases, break-glass among them; of a version in any case, as file systems see it."""
+    """Return the key for the commit entries of regular and break-glass releases.
+
+    The version is case-insensitive, as it is in a bundle's file name on many file systems.
+    """
     return f"released {product} {version.lower()}" if version else f"released {product}"
 
 
 def break_glass(product: str) -> str:
-    """Their commits."""
+    """Return the key for the commit entries of a product's break-glass releases."""
     return f"break-glass {product}"
 
 
 def revocations(product: str | None = None) -> str:
-    """The commits of revocations and holds."""
+    """Return the key for the commit entries of revocations and holds, of one product or of all products."""
     return f"revocations {product}" if product else "revocations"
 
 
 def head(digest: str) -> str:
-    """The commit after which the outcomes had this head."""
+    """Return the key for the commit entry after which the list of outcomes had this head."""
     return f"head {digest}"
 
 
 def policy(digest: str) -> str:
+    """Return the key for the entry that activated the policy with this digest."""
     return f"policy {digest}"
 
 
 def origin(name: str) -> str:
-    """The first entry of a log."""
+    """Return the key for the first entry of the log with this origin."""
     return f"origin {name}"
 
 
 def tree(root: bytes) -> str:
-    """The last entry of a tree, if a cosignature of that tree could help."""
+    """Return the key for the last entry of the Merkle tree with this root hash.
+
+    An entry gets this key only if a commit or status entry was waiting for cosignatures at that point.
+    """
     return f"tree {root.hex()}"

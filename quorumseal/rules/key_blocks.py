@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whose word blocks a key.  A thief who has one key can block that key, and nothing that its owner needs.
+"""Rules for blocking a lost or stolen key without waiting for a policy change.
 
-Any key can block itself; its owner's agent keys follow once they have no other key.  All else takes two
-persons within a week, of whom the owner may be one.  Only a policy ends a block, either by removing the
-key or by listing it in ``unblocks``.
+Any key can block itself. Once its owner has no unblocked signing key left (passkeys do not count), the same
+statement can also block the owner's agent keys. Any other block needs votes from two people within a week,
+one of whom may be the owner. A thief who has one key can therefore block that key, but cannot block the
+owner's other keys. Only a new policy ends a block, by removing the key or by listing it in ``unblocks``.
 
-A blocked key cannot request, approve, reject, block, or cosign. It still counts for the root's quorum,
-because otherwise two members could block the whole root and nobody could undo it.
+A blocked key cannot request, approve, reject, block, or cosign. It still counts toward the root's quorum,
+because otherwise two members could block all policy administrators, and nobody could undo the block.
 """
 
 from collections.abc import Sequence, Set
@@ -27,31 +28,31 @@ from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.statements import read_declaration
 
 MAX_VOTE_TIME: Final = timedelta(days=7)
-"""Otherwise a thief could complete a forgotten one."""
+"""How long a vote stays valid. Without a limit, a thief could add the second vote to a forgotten vote."""
 MIN_BLOCKERS: Final = 2
 
 
 class BlockVote(JsonObject):
-    """One signer's word against keys of one owner."""
+    """One signer's vote to block some of the keys that belong to ``owner``."""
 
     signer: Name
     key: Digest
-    """The id of the key that signed it."""
+    """The ID of the key that signed the vote."""
     at: datetime
     owner: Name
     keys: frozenset[Digest]
     invitation: Key | None = None
-    """Only one that counts."""
+    """The key with which the owner may enroll again. It is set only if two other people voted to block."""
 
 
 def keys_of(owner: str, policy: Policy, root: Root) -> frozenset[str]:
-    """Return the ids of all that can be blocked: a signer's keys in policy and root, and their agents'."""
+    """Return the IDs of all of a signer's keys: signing keys in the policy and the root, and agent keys."""
     signers = (signer for signer in (*policy.signers, *root.signers) if signer.name == owner)
     return frozenset(key.id for signer in signers for key in signer.keys) | _agent_keys(owner, policy)
 
 
 def listed_keys(policy: Policy, root: Root) -> frozenset[str]:
-    """Return the ids of all keys that a policy, its settings or its root list."""
+    """Return the IDs of all keys that are listed in a policy, in its settings, or in its root."""
     agents = (key.key for key in agent_keys_of(policy))
     return frozenset(key.id for key in (*policy.keys, *root.keys, *agents))
 
@@ -63,9 +64,13 @@ def _agent_keys(owner: str, policy: Policy) -> frozenset[str]:
 
 
 def standing_votes(votes: Sequence[BlockVote], blocked: Set[str], *, at: datetime) -> tuple[BlockVote, ...]:
-    """A blocked key's word counts only against its own owner."""
-    fresh = (vote for vote in votes if at < vote.at + MAX_VOTE_TIME)
-    return tuple(vote for vote in fresh if vote.key not in blocked or vote.signer == vote.owner)
+    """Return the votes that still count.
+
+    A vote stops counting when it expires, or when the key that signed it is blocked. A signer's vote against
+    their own keys keeps counting after the signing key is blocked.
+    """
+    unexpired = (vote for vote in votes if at < vote.at + MAX_VOTE_TIME)
+    return tuple(vote for vote in unexpired if vote.key not in blocked or vote.signer == vote.owner)
 
 
 def add_block(
@@ -78,36 +83,42 @@ def add_block(
     *,
     at: datetime,
 ) -> tuple[tuple[BlockVote, ...], frozenset[str]]:
-    """Return the votes and the blocked keys after one more block; refuse one that adds nothing."""
+    """Apply a key block statement that ``key`` signed, and return the new votes and blocked key IDs.
+
+    Raises:
+        QuorumsealError: The statement names another policy or keys that are not the owner's, its signer may
+            not vote, or it only repeats an earlier vote.
+    """
     owner = block.owner
     require(block.policy == policy.digest, "statement.policy")
     require(bool(block.keys) and block.keys <= keys_of(owner, policy, root), "block.keys", owner=owner)
     require(block.signer == owner or block.signer in policy.persons, "block.not_allowed", owner=owner)
     votes = standing_votes(votes, blocked, at=at)
-    said = {named for vote in votes if vote.key == key.id for named in vote.keys}
-    require(not block.keys <= said, "block.repeated", owner=owner)
+    already_voted = {key_id for vote in votes if vote.key == key.id for key_id in vote.keys}
+    require(not block.keys <= already_voted, "block.repeated", owner=owner)
 
     vote = BlockVote(signer=block.signer, key=key.id, at=at, owner=owner, keys=block.keys)
-    persons = [
+    person_votes = [
         block_vote
         for block_vote in (*votes, vote)
         if block_vote.owner == owner and block_vote.signer in policy.persons
     ]
-    against = {named: {vote.signer for vote in persons if named in vote.keys} for named in block.keys}
-    blocked = {*blocked, *(named for named, names in against.items() if len(names) >= MIN_BLOCKERS)}
+    voters = {key_id: {vote.signer for vote in person_votes if key_id in vote.keys} for key_id in block.keys}
+    blocked = {*blocked, *(key_id for key_id, names in voters.items() if len(names) >= MIN_BLOCKERS)}
     if block.signer == owner:
         blocked |= block.keys & {key.id}
-        own = (listed for signer in policy.signers if signer.name == owner for listed in signer.keys)
-        if all(each.id in blocked or each.is_passkey for each in own):
+        owner_keys = (listed for signer in policy.signers if signer.name == owner for listed in signer.keys)
+        if all(owner_key.id in blocked or owner_key.is_passkey for owner_key in owner_keys):
             blocked |= block.keys & _agent_keys(owner, policy)
-    # An invitation enrolls keys in the owner's name, so no thief may get one by their word alone.
-    elif all(len(names - {owner}) >= MIN_BLOCKERS for names in against.values()):
+    # An invitation lets its holder enroll keys in the owner's name. It requires votes from two people other
+    # than the owner, so that a thief with one stolen key cannot obtain an invitation.
+    elif all(len(names - {owner}) >= MIN_BLOCKERS for names in voters.values()):
         vote = replace(vote, invitation=block.invitation)
     return (*votes, vote), frozenset(blocked)
 
 
 def all_blocks(history: LogHistory) -> list[tuple[StoredEntry, KeyBlock]]:
-    """Return every block that counted, also as a first word; the oldest first."""
+    """Return all valid key block statements, oldest first, including votes that were never seconded."""
     found = history.find(index_keys.BLOCKS)
-    said = ((stored, read_declaration(read_body(stored.entry, Envelope).payload)) for stored in found)
-    return [(logged, block) for logged, block in said if isinstance(block, KeyBlock)]
+    declarations = ((stored, read_declaration(read_body(stored.entry, Envelope).payload)) for stored in found)
+    return [(logged, block) for logged, block in declarations if isinstance(block, KeyBlock)]

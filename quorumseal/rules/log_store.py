@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a store answers about the past.  The coordinator's database and an agent's replica are two stores.
+"""The interface through which the rules read and store log entries, and an in-memory implementation.
 
-A store knows no rule.  It keeps entries by position, and finds them by the labels that it was given.
+The coordinator's database and an agent's replica both implement this interface. A store contains no rules. It
+saves entries by position, and looks them up by the labels that it was given (see ``index_keys``).
 """
 
 from bisect import bisect_left
@@ -14,54 +15,60 @@ from quorumseal.kernel.entries import Entry
 
 
 class StoredEntry(Frozen):
-    """An entry in a store."""
+    """A log entry and its position in a store."""
 
     position: int
-    """From 0 on, through all logs of the organization."""
+    """The zero-based position, which keeps counting across all of the organization's logs."""
     entry: Entry
 
 
 class StoredLog(Frozen):
-    """One of an organization's logs, as far as a store has it."""
+    """A summary of the part of one log that a store contains."""
 
     origin: str
     first: int
-    """The position of its first entry."""
+    """The position of the log's first entry."""
     size: int
     checkpoint: bytes
-    """Signed by its key."""
+    """The log's checkpoint, signed by the log's key."""
 
 
 class LogHistory(Protocol):
-    """The entries so far."""
+    """Read-only access to the entries that have been stored so far."""
 
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        """Return the entries with a label, the oldest first: all, or so many newest before a position."""
+        """Return the entries that have a label, oldest first.
+
+        Args:
+            label: An index key from ``quorumseal.rules.index_keys``.
+            newest: If given, return at most this many entries, taken from the end of the matches.
+            before: If given, consider only entries whose position is lower than this.
+        """
 
 
 class LogStore(LogHistory, Protocol):
-    """A history that finds at once what was added."""
+    """A ``LogHistory`` that also accepts new entries. ``find`` must see an added entry immediately."""
 
     def add(self, logged: StoredEntry, labels: Iterable[str]) -> None: ...
 
 
 class MemoryStore:
-    """A store for whoever reads a log once."""
+    """An in-memory ``LogStore``, for callers that replay a log once and do not need to save it."""
 
     def __init__(self) -> None:
         self.entries: list[StoredEntry] = []
-        self._labelled: dict[str, list[StoredEntry]] = defaultdict(list)
+        self._by_label: dict[str, list[StoredEntry]] = defaultdict(list)
 
     def add(self, logged: StoredEntry, labels: Iterable[str]) -> None:
         self.entries.append(logged)
         for label in labels:
-            self._labelled[label].append(logged)
+            self._by_label[label].append(logged)
 
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
-        found = self._labelled.get(label, [])
+        found = self._by_label.get(label, [])
         end = len(found) if before is None else bisect_left(found, before, key=lambda stored: stored.position)
         return found[0 if newest is None else max(0, end - newest) : end]

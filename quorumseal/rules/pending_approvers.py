@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who can still act in an open ceremony, and whose turn it is.  Blocked keys count for nothing."""
+"""Works out who can still approve or veto an open request, and who should be notified now.
+
+Approvals by blocked keys do not count, and a signer whose keys are all blocked is not expected to decide.
+"""
 
 from collections.abc import Mapping, Set
 
@@ -10,8 +13,8 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.tally import (
-    MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS,
-    MIN_PERSONS_BESIDE_PASSKEYS,
+    MAX_SEATS_IN_SMALL_QUORUM,
+    MIN_NON_PASSKEY_APPROVERS,
     Tally,
     count,
 )
@@ -21,57 +24,72 @@ from quorumseal.rules.state import LogState
 
 
 def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
-    """Count without blocked keys.  Whoever approved with one is awaited again, if they have another."""
+    """Count a ceremony's decisions, ignoring approvals by blocked keys.
+
+    A signer who approved with a key that is now blocked is listed as awaited again if they have another key.
+    """
     policy = ceremony.policy
-    tally = count(_without(ceremony, blocked), policy, blocked)
+    tally = count(_without_blocked_approvals(ceremony, blocked), policy, blocked)
     if not blocked:
         return tally
-    able = {signer.name for signer in policy.signers if _approving_keys(signer, ceremony, blocked)}
+    eligible = {signer.name for signer in policy.signers if _approving_keys(signer, ceremony, blocked)}
     seats = (
-        replace(role_tally, awaited=tuple(name for name in role_tally.awaited if name in able))
+        replace(role_tally, awaited=tuple(name for name in role_tally.awaited if name in eligible))
         for role_tally in tally.seats
     )
     return replace(tally, seats=tuple(seats))
 
 
 def whose_turn(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
-    """Return who is invited now, for each role of the quorum.  Only a plain release goes by turns."""
+    """Return the signers who are currently invited to approve, for each role in the quorum.
+
+    The policy's approval order can delay a role's invitation, but only for a regular release.
+    """
     seats = tally_of(ceremony_state.ceremony, state.blocked).seats
     awaited = {role_tally.role: () if ceremony_state.ending else role_tally.awaited for role_tally in seats}
     if ceremony_state.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
-        return awaited  # Turns only delay invitations, so inviting everybody at once grants nothing.
+        # The approval order only delays invitations, so it is safe to invite everybody at once.
+        return awaited
     turns = state.settings.turns
-    short = {
+    short_roles = {
         role_tally.role
         for role_tally in seats
         if role_tally.awaited and len(role_tally.signers) < role_tally.threshold
     }
-    first = next((index for index, role in enumerate(turns) if role in short), len(turns))
+    first = next((index for index, role in enumerate(turns) if role in short_roles), len(turns))
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
 
 
 def who_is_asked(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
-    """Return whom to call upon now.  Who has only a passkey waits until agents have looked (C6).
+    """Return the signers who should be notified now that a request is waiting for them.
 
-    Unless it is no agent's turn: roles that put a phone first would wait for ever.
+    A passkey approval counts only after enough people have approved with their agents (C6), so signers who
+    have only a passkey are left out until then. The exception is when no invited signer has an agent, because
+    an approval order that starts with passkey users would otherwise wait forever.
     """
     policy, rule = ceremony_state.ceremony.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in whose_turn(ceremony_state, state).values() for name in names)
     with_agents = invited & {
-        signer.name for signer in policy.signers for key in signer.keys if _is_own_key(key, state.blocked)
+        signer.name
+        for signer in policy.signers
+        for key in signer.keys
+        if _is_usable_signing_key(key, state.blocked)
     }
-    looked = policy.persons & {
+    reviewers = policy.persons & {
         decision.decision.signer
         for decision in ceremony_state.ceremony.decisions
-        if isinstance(decision.decision, Approval) and _is_own_key(decision.key, state.blocked)
+        if isinstance(decision.decision, Approval) and _is_usable_signing_key(decision.key, state.blocked)
     }
-    is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
-    have_looked = len(looked) >= (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS)
-    return invited if have_looked or not with_agents else with_agents
+    is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
+    has_enough_reviewers = len(reviewers) >= (1 if is_small else MIN_NON_PASSKEY_APPROVERS)
+    return invited if has_enough_reviewers or not with_agents else with_agents
 
 
 def find_passkey_link(name: str, ceremony_state: CeremonyState, state: LogState) -> str | None:
-    """Return where somebody with a passkey decides.  Whoever has this link can read the findings."""
+    """Return the URL of the page on which a signer can decide with a passkey, or None if they have none.
+
+    Anyone who has this URL can read the request's findings.
+    """
     keys = (
         key for signer in ceremony_state.ceremony.policy.signers if signer.name == name for key in signer.keys
     )
@@ -80,22 +98,25 @@ def find_passkey_link(name: str, ceremony_state: CeremonyState, state: LogState)
 
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
-    """Return who has a veto and a key, and has neither asked nor decided."""
+    """Return the signers who have a veto role and an unblocked key, and have not requested or decided."""
     rule = ceremony.rule
-    spoken = {
+    participants = {
         *ceremony.request.requesters,
-        *(decision.decision.signer for decision in _without(ceremony, blocked).decisions),
+        *(decision.decision.signer for decision in _without_blocked_approvals(ceremony, blocked).decisions),
     }
     holders = (signer for signer in ceremony.policy.signers if rule and signer.roles & rule.veto)
-    able = (signer.name for signer in holders if any(key.id not in blocked for key in signer.keys))
-    return tuple(sorted(set(able) - spoken))
+    eligible = (signer.name for signer in holders if any(key.id not in blocked for key in signer.keys))
+    return tuple(sorted(set(eligible) - participants))
 
 
 def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
-    """Count as if everybody approved who can, in all their roles and with all checks."""
+    """Return the tally that would result if every eligible signer approved in all roles with all checks.
+
+    If this tally is not approved, the request can never reach its quorum.
+    """
     request, rule = ceremony.request, ceremony.rule
     checks = frozenset(check for requirement in (rule.quorum if rule else ()) for check in requirement.checks)
-    hoped = (
+    possible_approvals = (
         SignedDecision(
             decision=Approval(
                 signer=signer.name,
@@ -109,23 +130,25 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
         for signer in ceremony.policy.signers
         for key in _approving_keys(signer, ceremony, blocked)
     )
-    return count(replace(ceremony, decisions=(*ceremony.decisions, *hoped)), ceremony.policy, blocked)
+    return count(
+        replace(ceremony, decisions=(*ceremony.decisions, *possible_approvals)), ceremony.policy, blocked
+    )
 
 
 def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
-    takes_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
-    return [key for key in signer.keys if key.id not in blocked and (takes_passkeys or not key.is_passkey)]
+    allows_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
+    return [key for key in signer.keys if key.id not in blocked and (allows_passkeys or not key.is_passkey)]
 
 
-def _is_own_key(key: Key, blocked: Set[str]) -> bool:
+def _is_usable_signing_key(key: Key, blocked: Set[str]) -> bool:
     return not key.is_passkey and key.id not in blocked
 
 
-def _without(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
-    """A rejection is final, whoever has the key now."""
-    kept = (
+def _without_blocked_approvals(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
+    """Remove the approvals by blocked keys. Rejections stay, because a rejection is final."""
+    remaining = (
         decision
         for decision in ceremony.decisions
         if not (isinstance(decision.decision, Approval) and decision.key.id in blocked)
     )
-    return replace(ceremony, decisions=tuple(kept)) if blocked else ceremony
+    return replace(ceremony, decisions=tuple(remaining)) if blocked else ceremony

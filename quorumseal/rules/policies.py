@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The policies and logs in a history.  They were verified before they were stored."""
+"""Loads past and present policies from the store.
+
+These functions do not verify signatures, because each policy entry was verified before it was stored.
+"""
 
 from functools import lru_cache
 from typing import Final
@@ -14,11 +17,11 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory
 
-MAX_REMEMBERED_POLICIES: Final = 32
+MAX_CACHED_POLICIES: Final = 32
 
 
 class LoggedPolicy(Frozen):
-    """What a policy entry holds."""
+    """A policy entry from the store, with access to the policy and the root that it contains."""
 
     position: int
     entry: Entry
@@ -37,37 +40,40 @@ class LoggedPolicy(Frozen):
         return read_root(self.signed.roots[-1].payload)
 
 
-@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
 def _read_signed(entry: bytes) -> SignedPolicy:
     return SignedPolicy.read(FieldReader(read_entry(entry).body))
 
 
-@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
 def read_policy(payload: bytes) -> Policy:
+    """Parse a policy's payload, with caching. This does not verify any signature."""
     return read_payload(payload, Policy)
 
 
-@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+@lru_cache(maxsize=MAX_CACHED_POLICIES)
 def read_root(payload: bytes) -> Root:
+    """Parse a root's payload, with caching. This does not verify any signature."""
     return read_payload(payload, Root)
 
 
 def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
+    """Return the logged policy that has this digest, or raise ``policy.unknown``."""
     found = history.find(index_keys.policy(digest))
     require(bool(found), "policy.unknown", policy=digest)
     return LoggedPolicy.of(found[0].position, found[0].entry)
 
 
 def all_policies(history: LogHistory) -> list[LoggedPolicy]:
-    """Return them with the oldest first."""
+    """Return every policy in the store, oldest first."""
     return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.POLICIES)]
 
 
 def all_logs(history: LogHistory) -> list[LoggedPolicy]:
-    """Return the first entry of each log, the oldest first."""
+    """Return the first policy of each of the organization's logs, oldest first."""
     return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.LOGS)]
 
 
 def find_first_position(history: LogHistory, origin: str) -> int | None:
-    """Return where the log with this origin begins."""
+    """Return the position of the first entry of the log with this origin, or None if there is no such log."""
     return next((stored.position for stored in history.find(index_keys.origin(origin))), None)

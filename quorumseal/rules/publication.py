@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is published follows from the log alone, since cosignatures stand in it as notes."""
+"""Builds the documents that the coordinator publishes: release bundles and the status.
+
+Cosignatures are stored in the log as note entries, so these documents can be derived from the log alone.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
@@ -24,20 +27,20 @@ from quorumseal.rules.policies import find_first_position, load_policy
 from quorumseal.rules.state import LogState, find_witnessed_status, outcomes_of
 
 MAX_RECENT_BYTES: Final = 2 << 20
-"""A status file that is too large to be read would revoke nothing."""
+"""The size limit for unwitnessed ceremonies in a status. An oversized status file could revoke nothing."""
 
 Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
-"""From the position of a log's first entry, an index and a size to the path of inclusion."""
+"""Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""
 
 
 def make_bundle(ceremony_state: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
-    """Return the bundle of a witnessed case."""
+    """Build a committed ceremony's bundle, or raise ``release.unwitnessed`` if it lacks cosignatures."""
     require(ceremony_state.is_witnessed, "release.unwitnessed", release=ceremony_state.release)
     policy = ceremony_state.ceremony.policy
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
         entries=tuple(stored.entry for stored in ceremony_state.chain),
-        proofs=_prove(
+        proofs=_build_proofs(
             ceremony_state.chain[-1],
             _cosignatures_of(ceremony_state.chain[-1], history),
             policy.log,
@@ -48,40 +51,51 @@ def make_bundle(ceremony_state: CeremonyState, history: LogHistory, prove: Prove
 
 
 def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
-    """Return the cases that got their bundle at a position or later, in the order of their commits."""
-    cases: list[CeremonyState] = []
+    """Return the ceremonies that got their last required cosignature at or after ``position``.
+
+    The result is in commit order.
+    """
+    ceremonies: list[CeremonyState] = []
     earlier = history.find(index_keys.COSIGNATURES, newest=1, before=position)
     before, policy_of = None, cache(partial(load_policy, history))
     while commits := history.find(index_keys.COMMITS, newest=1, before=before):
         commit = commits[0].entry
         if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
-            break  # its request had expired
+            break  # This request and all earlier requests had expired by then.
         adopted, before = policy_of(commit.policy), commits[0].position
         notes = _cosignatures_of(commits[0], history)
         if len(notes) < adopted.policy.log.threshold:
             continue
         if notes[-1].position >= position:
-            cases.append(load_case(history, commit.ceremony or ""))
+            ceremonies.append(load_case(history, commit.ceremony or ""))
         else:
-            # Its witnesses saw all earlier commits.  Those of another policy may have needed others.
+            # The witnesses of this commit also cosigned all earlier commits under the same policy. Skip to
+            # the previous policy, whose commits may have needed different witnesses.
             before = adopted.position
-    return cases[::-1]
+    return ceremonies[::-1]
 
 
 def changes_publication(before: LogState, after: LogState) -> bool:
-    """Decisions do not, nor does a release before its witnesses; a revocation is published at once (S3)."""
+    """Return whether the published files may have to be updated after a change of state.
+
+    A decision changes nothing that is published, and neither does a release that still lacks cosignatures. A
+    revocation or hold is published immediately, without waiting for witnesses (S3).
+    """
     old, new = before.cosignatures, after.cosignatures
     if before.policy.digest != after.policy.digest or old.proving != new.proving:
         return True
-    kept, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
-    cases = (before.open_ceremonies.get(commit.request) for commit in added)
-    return kept != old.commits or not all(
-        ceremony_state and ceremony_state.request.action.releases for ceremony_state in cases
+    existing, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
+    ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
+    return existing != old.commits or not all(
+        ceremony_state and ceremony_state.request.action.releases for ceremony_state in ceremonies
     )
 
 
 def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
-    """Read from the end: the statements before a commit are many, and large."""
+    """Return the note entries that contain cosignatures on a commit.
+
+    This reads the ceremony backward, to avoid loading the many large statements that precede the commit.
+    """
     label, later = index_keys.ceremony(commit.entry.ceremony or ""), list[StoredEntry]()
     (found,) = history.find(label, newest=1)
     while found.position > commit.position:
@@ -91,7 +105,10 @@ def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEnt
 
 
 def bundle_name(ceremony_state: CeremonyState) -> str:
-    """Return the name under which ``verify`` finds it.  A later release of the version takes its place."""
+    """Return the file name under which ``quorumseal verify`` looks for a ceremony's bundle.
+
+    If the same version is approved again, the new bundle has the same name and replaces the old bundle.
+    """
     action = ceremony_state.request.action
     return f"{ceremony_state.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
 
@@ -99,7 +116,11 @@ def bundle_name(ceremony_state: CeremonyState) -> str:
 def make_status(
     state: LogState, history: LogHistory, prove: Prover, *, at: datetime
 ) -> tuple[SignedPolicy, Status] | None:
-    """Return the newest status that witnesses have seen, for the log's present key to sign."""
+    """Build a status from the newest witnessed status entry, or return None if there is no such entry.
+
+    Returns:
+        The policy of that entry, and the status, which the caller must sign with the log's current key.
+    """
     if (logged := find_witnessed_status(state, history)) is None:
         return None
     notes = (
@@ -111,17 +132,21 @@ def make_status(
         signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
         outcomes=outcomes_of(state, history, before=logged.position),
         entry=logged.entry,
-        proofs=_prove(logged, notes, adopted.policy.log, history, prove),
-        recent=tuple(islice(_recent(logged, state, history, at), MAX_RECENT_CEREMONIES)),
+        proofs=_build_proofs(logged, notes, adopted.policy.log, history, prove),
+        recent=tuple(islice(_recent_ceremonies(logged, state, history, at), MAX_RECENT_CEREMONIES)),
     )
     return adopted.signed, status
 
 
-def _recent(
+def _recent_ceremonies(
     status: StoredEntry, state: LogState, history: LogHistory, at: datetime
 ) -> Iterator[RecentCeremony]:
-    """S3.  Yield the revocations and running holds after a status entry, which its policy can judge."""
-    room = MAX_RECENT_BYTES
+    """Yield the revocations and active holds that were committed after a status entry (S3).
+
+    Only ceremonies under the same policy as the status entry are included, because a verifier checks them
+    against that policy.
+    """
+    remaining_bytes = MAX_RECENT_BYTES
     for stored in history.find(index_keys.revocations(), before=state.size):
         if stored.position > status.position and stored.entry.policy == status.entry.policy:
             ceremony_state = load_case(history, stored.entry.ceremony or "")
@@ -129,24 +154,24 @@ def _recent(
                 sum(len(logged.entry.data) for logged in ceremony_state.chain),
                 ceremony_state.ceremony.until,
             )
-            if size <= room and (until is None or at < until):
-                room -= size
+            if size <= remaining_bytes and (until is None or at < until):
+                remaining_bytes -= size
                 yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
 
 
-def _prove(
+def _build_proofs(
     logged: StoredEntry, notes: Iterable[StoredEntry], log: LogConfig, history: LogHistory, prove: Prover
 ) -> tuple[InclusionProof, ...]:
     first = find_first_position(history, log.origin) or 0
     index = logged.position - first
-    sightings = (open_sighting(stored.entry, log) for stored in notes)
+    cosignatures = (open_sighting(stored.entry, log) for stored in notes)
     return tuple(
         InclusionProof(
             index=index,
             inclusion=tuple(prove(first, index, cosignature.checkpoint.size)),
             checkpoint=cosignature.note,
         )
-        for cosignature in sightings
+        for cosignature in cosignatures
     )
 
 

@@ -8,8 +8,8 @@ requester *resumes* an interrupted request by signing it again under the new pol
 A renewal must grant nothing that the original approval would not have granted if its ceremony had continued.
 These rules prevent an attacker from getting an old review applied to other files, to a later expiry, or to
 a release that was canceled, vetoed, or already committed. The coordinator, the agents, and the audit all
-apply them through ``admit``. The approver's agent also checks what only it can know: its own unlogged
-rejections, new warnings, and a CI job's token.
+apply them through ``check_admissible``. The approver's agent also checks what only that agent can know: its
+own unlogged rejections, new warnings, and a CI job's token.
 """
 
 from collections import defaultdict
@@ -33,9 +33,10 @@ from quorumseal.rules.validity import find_void_keys, needs_any_of
 
 
 class Backlog(Frozen):
-    """What people must do after policy changes. Each mapping lists the affected cases by person."""
+    """What people must do after policy changes. Each mapping lists the affected ceremonies by person."""
 
     to_resume: Mapping[str, list[CeremonyState]]
+    """Interrupted requests that can be resumed, by requester."""
     to_rerun: Mapping[str, list[CeremonyState]]
     """Requests of CI jobs that the coordinator has not resumed, by the person who started the job."""
     to_renew: Mapping[str, list[CeremonyState]]
@@ -78,27 +79,27 @@ def find_interrupted(
 ) -> list[tuple[CeremonyState, bool]]:
     """Return the interrupted requests that nobody has repeated and whose deadlines have not passed.
 
-    Each comes with whether its requester can resume it.
+    Each request is paired with a flag that says whether its requester can resume it.
     """
     found = []
     for interruption in state.interrupted:
         if at < interruption.deadline:
             ceremony_state = load_case(history, interruption.request)
-            cases = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
-            if is_latest_attempt(ceremony_state, cases):
-                found.append((ceremony_state, is_resumable(ceremony_state, cases, state, at=at)))
+            ceremonies = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
+            if is_latest_attempt(ceremony_state, ceremonies):
+                found.append((ceremony_state, is_resumable(ceremony_state, ceremonies, state, at=at)))
     return found
 
 
-def is_latest_attempt(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> bool:
-    """Return whether the requester has not asked for the same action on this version since."""
-    return _attempts(ceremony_state, cases)[-1].request == ceremony_state.request
+def is_latest_attempt(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
+    """Return whether this is its requester's most recent request for this action on this version."""
+    return _attempts(ceremony_state, ceremonies)[-1].request == ceremony_state.request
 
 
 def is_resumable(
-    ceremony_state: CeremonyState, cases: Sequence[CeremonyState], state: LogState, *, at: datetime
+    ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState], state: LogState, *, at: datetime
 ) -> bool:
-    """Return whether a request can be resumed now. ``cases`` are all cases of its version."""
+    """Return whether a request can be resumed now, given all ceremonies for the same version."""
     signers = (signer for signer in state.policy.signers if signer.name == ceremony_state.request.signer)
     key = ceremony_state.ceremony.request_key
     return (
@@ -106,20 +107,22 @@ def is_resumable(
         and at < ceremony_state.deadline
         and key.id not in state.blocked
         and any(key in signer.keys for signer in signers)
-        and is_latest_attempt(ceremony_state, cases)
-        and any(other.request == ceremony_state.request for other in _since_last_ending(cases))
+        and is_latest_attempt(ceremony_state, ceremonies)
+        and any(other.request == ceremony_state.request for other in _since_last_end(ceremonies))
     )
 
 
 def is_from_job(ceremony_state: CeremonyState) -> bool:
-    """Return whether the coordinator signed a request for a CI job, and therefore resumes it by itself."""
+    """Return whether the coordinator signed a request for a CI job, and so resumes it automatically."""
     settings = settings_of(ceremony_state.ceremony.policy)
     return isinstance(settings, PolicySettings) and ceremony_state.request.signer in settings.job_machines
 
 
-def find_predecessors(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
-    """Return the unbroken sequence of interrupted requests that a request resumes, the oldest first."""
-    attempts = _attempts(ceremony_state, _since_last_ending(cases))
+def find_predecessors(
+    ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]
+) -> list[CeremonyState]:
+    """Return the unbroken sequence of interrupted requests that a request resumes, oldest first."""
+    attempts = _attempts(ceremony_state, _since_last_end(ceremonies))
     if not attempts or attempts.pop().request != ceremony_state.request:
         return []
     sequence = [ceremony_state]
@@ -128,29 +131,31 @@ def find_predecessors(ceremony_state: CeremonyState, cases: Sequence[CeremonySta
     return sequence[:-1]
 
 
-def first_requested_at(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> datetime:
-    """Return when the log first took a request, which is when a CI job's token must have been valid."""
-    return [*find_predecessors(ceremony_state, cases), ceremony_state][0].chain[0].entry.at
+def first_requested_at(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> datetime:
+    """Return when a request was first logged, before any resumption. A CI job's token must be valid then."""
+    return [*find_predecessors(ceremony_state, ceremonies), ceremony_state][0].chain[0].entry.at
 
 
 def find_original_approval(
     ceremony_state: CeremonyState,
-    cases: Sequence[CeremonyState],
+    ceremonies: Sequence[CeremonyState],
     key: Key,
     state: LogState,
     history: LogHistory,
 ) -> Approval:
-    """Return the reviewed approval that a key may renew for an open request, with the roles that it held.
+    """Return the original approval that a key may renew for an open request.
+
+    The returned approval lists only the roles that its signer actually held under the earlier policy.
 
     Raises:
         QuorumsealError: ``decision.renewal``, with a ``cause``, if the key has no such approval.
     """
     require(
-        not any(other.has_rejection for other in _attempts(ceremony_state, _since_last_ending(cases))),
+        not any(other.has_rejection for other in _attempts(ceremony_state, _since_last_end(ceremonies))),
         "decision.renewal",
         cause="rejected",
     )
-    predecessors, product = find_predecessors(ceremony_state, cases), ceremony_state.request.product
+    predecessors, product = find_predecessors(ceremony_state, ceremonies), ceremony_state.request.product
     require(bool(predecessors), "decision.renewal", cause="request")
     for earlier in reversed(predecessors):
         for signed in reversed(earlier.ceremony.decisions):
@@ -163,7 +168,7 @@ def find_original_approval(
                     product
                 )
                 require(has_same_source, "decision.renewal", cause="source")
-                is_discredited = ceremony_state.request.action.releases and _has_lost_release(
+                is_discredited = ceremony_state.request.action.releases and _has_invalidated_release(
                     earlier, state, history
                 )
                 require(not is_discredited, "decision.renewal", cause="baseline")
@@ -174,7 +179,7 @@ def find_original_approval(
 def check_renewal(
     approval: Approval, key: Key, ceremony_state: CeremonyState, state: LogState, history: LogHistory
 ) -> None:
-    """Refuse an approval that claims to be a renewal but is not one, or that says more than its original."""
+    """Reject an approval that falsely claims to be a renewal, or that grants more than the original did."""
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
         return
@@ -196,32 +201,32 @@ def check_renewal(
 
 def who_can_renew(
     ceremony_state: CeremonyState,
-    cases: Sequence[CeremonyState],
+    ceremonies: Sequence[CeremonyState],
     names: Sequence[str],
     state: LogState,
     history: LogHistory,
 ) -> tuple[str, ...]:
-    """Return those of the named people who have an approval that they can renew for an open request."""
-    able = set()
-    for earlier in find_predecessors(ceremony_state, cases):
+    """Return the people in ``names`` who have an approval that they can renew for an open request."""
+    eligible = set()
+    for earlier in find_predecessors(ceremony_state, ceremonies):
         for signed in earlier.ceremony.decisions:
             name, key = signed.decision.signer, signed.key
             if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
                 with suppress(QuorumsealError):
-                    find_original_approval(ceremony_state, cases, key, state, history)
-                    able.add(name)
-    return tuple(sorted(able & state.policy.persons))
+                    find_original_approval(ceremony_state, ceremonies, key, state, history)
+                    eligible.add(name)
+    return tuple(sorted(eligible & state.policy.persons))
 
 
-def _has_lost_release(reviewed: CeremonyState, state: LogState, history: LogHistory) -> bool:
-    """Return whether a release of the product was revoked, held, or made void after a request was logged.
+def _has_invalidated_release(reviewed: CeremonyState, state: LogState, history: LogHistory) -> bool:
+    """Return whether a release of the product was revoked, held, or invalidated after a request was logged.
 
     A review shows only what changed since an earlier release. If that release came from a thief, the review
     did not show the thief's code, and must not be reused.
     """
     product, before = reviewed.request.product, reviewed.ceremony.policy.revoked_keys
-    stops = history.find(index_keys.revocations(product), newest=1)
-    if any(stop.position > reviewed.chain[0].position for stop in stops):
+    revocations = history.find(index_keys.revocations(product), newest=1)
+    if any(revocation.position > reviewed.chain[0].position for revocation in revocations):
         return True
     revoked = state.policy.revoked_keys
     added = [key for key in revoked if key not in before]
@@ -235,7 +240,11 @@ def _has_lost_release(reviewed: CeremonyState, state: LogState, history: LogHist
 
 
 def _may_be_repeated(ceremony_state: CeremonyState) -> bool:
-    """A break-glass release or a hold lasts from its request's date, so a repetition would prolong it."""
+    """Return whether a request is of a kind that can be resumed.
+
+    Break-glass releases and holds are excluded. Their duration starts at the date of the request, so resuming
+    the request would extend it.
+    """
     is_readable = isinstance(ceremony_state.notes, RequestNotes)
     return (
         ceremony_state.is_interrupted
@@ -245,7 +254,10 @@ def _may_be_repeated(ceremony_state: CeremonyState) -> bool:
 
 
 def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
-    """A new log may have lost a veto or a commit of the old log, so nothing is renewed across logs."""
+    """Return whether ``new`` is an exact resumption of ``old``, signed by the same key.
+
+    A new log may have lost a veto or a commit from the old log, so nothing is resumed across logs.
+    """
     if not _may_be_repeated(old) or old.ceremony.policy.log.origin != new.ceremony.policy.log.origin:
         return False
     expected = draft_resumed_request(old, new.request.policy, at=new.request.signed_at)
@@ -253,20 +265,23 @@ def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
     return has_same_key and replace(expected, digest=new.request.digest) == new.request
 
 
-def _since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
-    """Any ending other than an interruption uses up all approvals of the version's earlier requests."""
+def _since_last_end(ceremonies: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
+    """Return the ceremonies that follow the last ceremony to be committed or aborted.
+
+    A commit or abort makes all approvals of the version's earlier requests ineligible for renewal.
+    """
     ended = (
         index
-        for index, ceremony_state in enumerate(cases)
+        for index, ceremony_state in enumerate(ceremonies)
         if ceremony_state.ending and not ceremony_state.is_interrupted
     )
-    return cases[max(ended, default=-1) + 1 :]
+    return ceremonies[max(ended, default=-1) + 1 :]
 
 
-def _attempts(ceremony_state: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
-    """Return the cases in which the same requester asks for the same action."""
+def _attempts(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
+    """Return the ceremonies that have the same requester and the same action as ``ceremony_state``."""
 
     def purpose(request: Request) -> object:
         return request.signer, request.on_behalf_of, request.action
 
-    return [other for other in cases if purpose(other.request) == purpose(ceremony_state.request)]
+    return [other for other in ceremonies if purpose(other.request) == purpose(ceremony_state.request)]

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a committed release stands now: what ``verify`` says of all its artifacts, with the newest status."""
+"""Determines from the log whether a committed release is still valid.
+
+The result corresponds to what ``quorumseal verify`` would report for all of the release's artifacts, given
+the newest status.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -21,38 +25,44 @@ from quorumseal.rules.state import LogState, revocations_of
 
 
 class Validity(StrEnum):
-    """Of several that hold, the first counts.  It is the one that lasts, and says what to do."""
+    """The condition of a committed release.
+
+    If several conditions apply, the first in this list is reported. Permanent conditions come first, because
+    they determine what the user has to do.
+    """
 
     REVOKED = "revoked"
     UNLISTED = "unlisted"
-    """A new log has not inherited it."""
+    """The organization started a new log that did not inherit the release."""
     REVOKED_KEY = "revoked-key"
-    """Its request, quorum or cosignatures need a key that was stolen by then."""
+    """The release's request, quorum, or cosignatures depend on a key that is revoked for this commit."""
     UNWITNESSED = "unwitnessed"
-    """It has no bundle, and will never get one."""
+    """The release did not get enough cosignatures and no longer can, so it will never have a bundle."""
     LAPSED = "lapsed"
+    """The break-glass release has expired, or its approvals are not sufficient under the current policy."""
     HELD = "held"
     AWAITS_WITNESS = "awaits-witness"
     PROVISIONAL = "provisional"
+    """The release is a break-glass release that is valid for now."""
     GOOD = "good"
 
 
 class ValidityResult(Frozen):
-    """The condition of a committed release, and why."""
+    """The condition of a committed release, and the revocations and revoked keys that affect it."""
 
     condition: Validity
     until: datetime | None
-    """The end of its hold, or else of its break-glass."""
+    """When the hold ends if the release is on hold. Otherwise, when a break-glass release expires."""
     revocations: tuple[Outcome, ...]
-    """The revocations and running holds that apply to it."""
+    """The revocations and active holds that apply to the release."""
     void_keys: frozenset[str]
-    """The ids of the revoked keys that do not count for it."""
+    """The IDs of the revoked keys whose signatures do not count for the release."""
 
 
 def standing_of(
     ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
 ) -> ValidityResult:
-    """Judge a committed release or break-glass as V3 to V7 do."""
+    """Return the validity of a committed regular or break-glass release, following rules V3 to V7."""
     ceremony, policy, listed = (
         ceremony_state.ceremony,
         state.policy,
@@ -67,7 +77,7 @@ def standing_of(
         commit.request == ceremony_state.request.digest and at < commit.until
         for commit in state.cosignatures.commits
     )
-    holds = {
+    applies = {
         Validity.REVOKED: None in ends,
         Validity.UNLISTED: not listed,
         Validity.REVOKED_KEY: needs_any_of(ceremony_state, void),
@@ -79,7 +89,7 @@ def standing_of(
         Validity.PROVISIONAL: ceremony.until is not None,
         Validity.GOOD: True,
     }
-    condition = next(validity for validity in Validity if holds[validity])
+    condition = next(validity for validity in Validity if applies[validity])
     until = max(filter(None, ends)) if condition is Validity.HELD else ceremony.until
     return ValidityResult(condition=condition, until=until, revocations=applying, void_keys=void)
 
@@ -87,7 +97,7 @@ def standing_of(
 def find_void_keys(
     ceremony_state: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
 ) -> frozenset[str]:
-    """Return the ids of those revoked keys that do not count for a commit."""
+    """Return the IDs of the keys in ``revoked`` whose signatures do not count for a commit (V4)."""
     if not is_listed(ceremony_state, state.inherited):
         return frozenset()
     return frozenset(
@@ -108,16 +118,20 @@ def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
 
 
 def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetime) -> tuple[Outcome, ...]:
-    """V6.  Return the revocations and running holds of a request's version or bytes that it does not lift."""
+    """Return the revocations and active holds that apply to a request (V6).
+
+    A revocation applies if it names the request's version or any of its artifacts' hashes, unless the request
+    lifts that revocation.
+    """
     hashes = {subject.digest.sha256 for subject in request.artifacts}
     return tuple(
         outcome
         for outcome in revocations
         if outcome.commit not in request.lifts
-        and (about := outcome.revocation) is not None
-        and about.holds_at(at)
-        and about.product == request.product
-        and (about.version == request.version or about.artifacts & hashes)
+        and (revocation := outcome.revocation) is not None
+        and revocation.holds_at(at)
+        and revocation.product == request.product
+        and (revocation.version == request.version or revocation.artifacts & hashes)
     )
 
 
@@ -129,7 +143,11 @@ def open_whole_release(
     at: datetime,
     allow_break_glass: bool = False,
 ) -> Commit:
-    """V, for whoever vouches for all artifacts of a release without having them."""
+    """Verify a bundle without the release's files, and return its commit.
+
+    This is for callers that vouch for all artifacts of a release without having them. If a status is given,
+    the hash of every artifact in the request is checked against its revocations (V6).
+    """
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
     commit = verify(bundle, trust, inputs, status=status, at=at).commit
     if status is not None:

@@ -46,7 +46,7 @@ def test_the_last_entry_is_a_commit_in_its_place(changes: dict[str, Any]) -> Non
 
 @pytest.mark.parametrize("order", ["01235", "01345", "021345", "0123455"])
 def test_no_entry_is_left_out_moved_or_repeated(order: str) -> None:
-    assert answer(read_commit, POLICY, [ENTRIES[int(each)] for each in order]) == "ceremony.chain"
+    assert answer(read_commit, POLICY, [ENTRIES[int(index)] for index in order]) == "ceremony.chain"
 
 
 @pytest.mark.parametrize(("ahead", "expected"), [(-DAY, OK), (SKEW, OK), (SKEW + TICK, "statement.time")])

@@ -17,7 +17,7 @@ from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 INVALID, SECOND = "policy.invalid", timedelta(seconds=1)
 ONE: Final = (need("a"),)
 RELEASE: Final = rule("release", TWO, "a")
-NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(each)) for each in ("one", "other"))
+NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(label)) for label in ("one", "other"))
 
 
 @pytest.mark.parametrize(

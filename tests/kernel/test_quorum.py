@@ -29,7 +29,7 @@ def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:
 def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str, signers: str) -> None:
     thresholds = Counter(seats)
     quorum = [need(role, threshold) for role, threshold in thresholds.items()]
-    choices = [set("".join(each)) for each in product(*(("", role) for role in thresholds))]
+    choices = [set("".join(roles)) for roles in product(*(("", role) for role in thresholds))]
     for held in product(choices, repeat=len(signers)):
         roles_of = dict(zip(signers, held, strict=True))
         seated = fill_seats(quorum, roles_of)
@@ -40,9 +40,9 @@ def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str
 
 
 def test_one_signer_can_move_all_others_along_ten_roles() -> None:
-    roles_of = {f"s{each}": {f"r{each}", f"r{each + 1}"} for each in range(9)} | {"tail": {"r0"}}
-    seated = fill_seats([need(f"r{each}") for each in range(10)], roles_of)
-    assert seated == {f"s{each}": f"r{each + 1}" for each in range(9)} | {"tail": "r0"}
+    roles_of = {f"s{number}": {f"r{number}", f"r{number + 1}"} for number in range(9)} | {"tail": {"r0"}}
+    seated = fill_seats([need(f"r{number}") for number in range(10)], roles_of)
+    assert seated == {f"s{number}": f"r{number + 1}" for number in range(9)} | {"tail": "r0"}
 
 
 def test_a_need_stands_for_as_many_seats_as_its_threshold() -> None:
@@ -56,4 +56,6 @@ def test_a_threshold_is_one_to_sixty_four(threshold: int, expected: str) -> None
 
 @pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (10, OK), (11, MALFORMED)])
 def test_a_quorum_has_one_to_ten_needs(size: int, expected: str) -> None:
-    assert answer(reread, replace(ROOT, quorum=tuple(need(f"r{each}") for each in range(size)))) == expected
+    assert (
+        answer(reread, replace(ROOT, quorum=tuple(need(f"r{number}") for number in range(size)))) == expected
+    )

@@ -55,7 +55,7 @@ MIXED: Final = replace(
 def test_roots_form_a_chain_through_the_pinned_one(
     case: str, roots: str, pinned: PolicyFixture, expected: str
 ) -> None:
-    signed = replace(CY.signed, roots=tuple(ROOTS[each] for each in roots.split()))
+    signed = replace(CY.signed, roots=tuple(ROOTS[name] for name in roots.split()))
     assert answer(open_policy, signed, pinned.root.digest) == expected, case
 
 

@@ -102,5 +102,7 @@ def test_a_signer_has_up_to_eight_keys(size: int, expected: str) -> None:
 
 @pytest.mark.parametrize(("size", "expected"), [(0, MALFORMED), (1, OK), (1000, OK), (1001, MALFORMED)])
 def test_a_document_lists_one_to_a_thousand_signers(size: int, expected: str) -> None:
-    signers = tuple(Signer(name=f"s{each}", machine=False, roles=names(""), keys=()) for each in range(size))
+    signers = tuple(
+        Signer(name=f"s{number}", machine=False, roles=names(""), keys=()) for number in range(size)
+    )
     assert answer(reread, replace(ROOT, signers=signers)) == expected

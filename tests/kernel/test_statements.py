@@ -39,7 +39,7 @@ def test_the_fields_of_a_request_agree(
 
 @pytest.mark.parametrize(("size", "expected"), [(1000, OK), (1001, MALFORMED)])
 def test_a_request_has_up_to_a_thousand_artifacts(size: int, expected: str) -> None:
-    artifacts = tuple(subject(str(each)) for each in range(size))
+    artifacts = tuple(subject(str(number)) for number in range(size))
     assert answer(reread, request("rita", FIRST.policy, START, artifacts=artifacts)) == expected
 
 

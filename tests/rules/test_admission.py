@@ -26,7 +26,7 @@ def notes(**changes: Any) -> dict[str, Any]:
 
 
 def files(count: int) -> dict[str, Any]:
-    return {"artifacts": tuple(subject(f"{each}/{'x' * 200}") for each in range(count))}
+    return {"artifacts": tuple(subject(f"{number}/{'x' * 200}") for number in range(count))}
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,7 @@ def files(count: int) -> dict[str, Any]:
         ("rita", notes(deadline=START + 8 * DAY), "request.deadline"),
         (
             "rita",
-            notes(evidence=tuple(replace(SCAN, name=str(each)) for each in range(33))),
+            notes(evidence=tuple(replace(SCAN, name=str(number)) for number in range(33))),
             "request.evidence",
         ),
         ("rita", notes(evidence=(SCAN, SCAN)), "request.name_twice"),
@@ -136,7 +136,7 @@ def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pyt
     monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
     org = InMemoryOrg()
     org.release()
-    assert [asks(org, "dan", version=each) for each in "234"] == [OK, OK, "request.too_many"]
+    assert [asks(org, "dan", version=version) for version in "234"] == [OK, OK, "request.too_many"]
     assert [
         asks(org, "dan/spare", version="4"),
         asks(org, version="4"),
@@ -173,7 +173,7 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
         ("rita", {}, "decision.no_role"),
         ("alice", {"roles": "security"}, "decision.no_role"),
         ("alice", {"notes": {"unknown": 1}}, "statement.unreadable"),
-        ("alice", {"checks": " ".join(f"check{each}" for each in range(500))}, "statement.too_large"),
+        ("alice", {"checks": " ".join(f"check{number}" for number in range(500))}, "statement.too_large"),
     ],
 )
 def test_an_approval_is_taken_only_if_it_can_count(by: str, changes: dict[str, Any], expected: str) -> None:

@@ -31,7 +31,7 @@ def asking(reason: Attachment, *evidence: Attachment) -> Statement:
 
 
 def test_a_salt_hides_the_content_behind_its_digest() -> None:
-    one, other = (Attachment.of(b"yes", salt=bytes([each]) * 16) for each in (1, 2))
+    one, other = (Attachment.of(b"yes", salt=bytes([byte]) * 16) for byte in (1, 2))
     assert (one.content, one.digest == other.digest) == (b"yes", False)
     with pytest.raises(ValueError, match="salt"):
         Attachment.of(b"yes", salt=b"")
@@ -59,7 +59,7 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
     ],
 )
 def test_texts_are_short_and_evidence_is_bounded(reason: int, evidence: list[int], expected: str) -> None:
-    attachments = [attached(each) for each in (reason, *evidence)]
+    attachments = [attached(size) for size in (reason, *evidence)]
     assert answer(check_attachments, asking(*attachments), attachments) == expected
 
 

@@ -41,7 +41,7 @@ def test_any_other_span_is_refused(text: str) -> None:
     ],
 )
 def test_working_time_passes_only_while_people_work(start: str, span: str, end: str) -> None:
-    starts, ends = (datetime.fromisoformat(each).replace(tzinfo=BERLIN) for each in (start, end))
+    starts, ends = (datetime.fromisoformat(text).replace(tzinfo=BERLIN) for text in (start, end))
     assert add_span(starts, read_span(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
 
 

@@ -152,7 +152,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     org = InMemoryOrg()
-    releases = [org.release(each) for each in "123"]
+    releases = [org.release(version) for version in "123"]
     org.release("1", "revoke")
     org.release("2", "hold", witness="")
     org.release("3", "revoke", witness="")
@@ -176,7 +176,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
 
 def test_a_break_glass_never_takes_the_name_of_the_release() -> None:
     org = InMemoryOrg()
-    cases = [org.case(org.release(action=each)) for each in ("break-glass", "release")]
+    cases = [org.case(org.release(action=action)) for action in ("break-glass", "release")]
     assert list(map(bundle_name, cases)) == [
         "widget@1.0@break-glass.quorumseal.json",
         "widget@1.0.quorumseal.json",

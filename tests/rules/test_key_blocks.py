@@ -31,9 +31,9 @@ INVITATION = key("invitation")
 )
 def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, blocked: str) -> None:
     org = InMemoryOrg()
-    for each in by.split():
+    for blocker in by.split():
         org.wait(MINUTE)
-        org.block(owner, each)
+        org.block(owner, blocker)
     assert org.state.blocked == key_ids(blocked)
     assert len(all_blocks(org.store)) == len(by.split())
 
@@ -104,7 +104,8 @@ def test_a_block_lasts_while_a_policy_lists_the_key() -> None:
     org.block("dan", "alice bob")
     org.change(
         signers=tuple(
-            signer("dan/2 dan/spare", "security") if each.name == "dan" else each for each in POLICY.signers
+            signer("dan/2 dan/spare", "security") if member.name == "dan" else member
+            for member in POLICY.signers
         )
     )
     assert org.state.blocked == key_ids("dan/spare dan/witness")

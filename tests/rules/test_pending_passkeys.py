@@ -38,6 +38,6 @@ def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
     org = org_of(1)
     ceremony_state = org.case(org.ask())
     link = f"https://approve.acme.example/#{ceremony_state.request.digest[7:]}/pia"
-    assert [find_passkey_link(each, ceremony_state, org.state) for each in ("pia", "alice")] == [link, None]
+    assert [find_passkey_link(name, ceremony_state, org.state) for name in ("pia", "alice")] == [link, None]
     org.block("pia", "alice bob")
     assert find_passkey_link("pia", ceremony_state, org.state) is None

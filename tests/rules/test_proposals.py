@@ -31,7 +31,7 @@ NEW_LOG = witnessed_log(origin="log.acme.example/2")
 
 
 def seats(count: int) -> dict[str, Any]:
-    quorum = (*(need(f"role{each}", 50) for each in range(9)), need("last", count - 450))
+    quorum = (*(need(f"role{number}", 50) for number in range(9)), need("last", count - 450))
     return {"rules": (replace(POLICY.rules[0], quorum=quorum),)}
 
 

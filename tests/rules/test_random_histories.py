@@ -40,7 +40,7 @@ def act(org: InMemoryOrg, chance: Random) -> None:
             (2, lambda: rejects(org, asked, by)),
             (2, lambda: declares(org, Extension, by, request=asked.digest, deadline=org.now + 4 * DAY)),
         ]
-    chance.choices([each for _, each in acts], [weight for weight, _ in acts])[0]()
+    chance.choices([action for _, action in acts], [weight for weight, _ in acts])[0]()
 
 
 @pytest.mark.slow

@@ -103,7 +103,7 @@ def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
 def test_a_history_finds_releases_policies_and_logs() -> None:
     store = busy_org().store
     newest = newest_releases(store, 3)
-    assert [each[1:] for each in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
+    assert [release[1:] for release in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
     assert [release[2] for release in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
         "2.0",
         "1.0",

@@ -124,11 +124,11 @@ def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
 def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
     org = InMemoryOrg()
     notes = RequestNotes(deadline=START + HOUR).to_json()
-    vetoed, kept = (org.ask(action="break-glass", version=each, notes=notes) for each in "12")
+    vetoed, kept = (org.ask(action="break-glass", version=version, notes=notes) for version in "12")
     short = org.ask(action="break-glass", version="3", notes=None, expires=START + HOUR)
     org.now = START + HOUR - TICK
-    for each in vetoed, kept, short:
-        org.approve(each)
+    for request in vetoed, kept, short:
+        org.approve(request)
     org.wait(WINDOW - TICK)
     assert rejects(org, vetoed, "bob") == OK
     org.wait(TICK)

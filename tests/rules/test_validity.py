@@ -35,7 +35,8 @@ def condition(org: InMemoryOrg, asked: Request) -> Validity:
 def revoke_key(org: InMemoryOrg, label: str, good_until: str) -> None:
     """Replace dan's, rita's or alice's agent's key, and revoke it."""
     signers = tuple(
-        signer(f"{label}/2", " ".join(each.roles)) if each.name == label else each for each in POLICY.signers
+        signer(f"{label}/2", " ".join(member.roles)) if member.name == label else member
+        for member in POLICY.signers
     )
     log = witnessed_log("bob", origin=org.state.policy.log.origin)
     org.change(
@@ -64,7 +65,7 @@ def test_a_release_stands_as_the_verifier_says_also_in_a_new_log(
     actions: str, days: int, expected: Validity
 ) -> None:
     org = InMemoryOrg()
-    first, *_ = [org.release(action=each) for each in actions.split()]
+    first, *_ = [org.release(action=action) for action in actions.split()]
     org.wait(days * DAY)
     assert condition(org, first) is expected
     org.change(log=witnessed_log(origin=NEW_LOG))
@@ -117,7 +118,7 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
 def test_a_break_glass_lapses_with_the_role_of_its_approver() -> None:
     org = InMemoryOrg()
     asked = org.release(action="break-glass")
-    org.change(signers=tuple(each for each in POLICY.signers if each.name != "carol"))
+    org.change(signers=tuple(member for member in POLICY.signers if member.name != "carol"))
     assert condition(org, asked) is Validity.LAPSED
 
 

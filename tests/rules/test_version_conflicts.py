@@ -50,7 +50,7 @@ def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
 )
 def test_what_may_be_asked_follows_from_what_was_approved(before: str, asked: str, expected: str) -> None:
     org = InMemoryOrg()
-    done = [org.release(action=each) for each in before.split()]
+    done = [org.release(action=action) for action in before.split()]
     action, version, content, *lifts = asked.split()
     lifted = lifting(org, *done[1:]) if lifts else frozenset()
     org.wait(MINUTE)

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Merkle tree of RFC 9162, section 2.1.
 
-Verification follows the RFC step by step, with its names (``fn``, ``sn``).  There are no consistency proofs:
-whoever follows a log has all its entries.
+Verification follows the RFC step by step, and uses its variable names, such as ``fn`` and ``sn``. Consistency
+proofs are not implemented, because every party that follows a log has all of its entries.
 
-Only the roots of complete subtrees are stored, because they never change.  The hash of an incomplete subtree
-at the right edge is folded from them.  ``inclusion_nodes`` and ``frontier_nodes`` list
-the stored nodes that a proof needs, so that one query can fetch them.
+Only the root hashes of complete subtrees are stored, because they never change. The hash of an incomplete
+subtree at the right edge of the tree is computed from them. ``inclusion_nodes`` and ``frontier_nodes`` list
+the stored nodes that a computation needs, so that a single database query can fetch them.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -20,28 +20,28 @@ HASH_SIZE: Final = 32
 
 
 EMPTY_ROOT: Final = sha256(b"").digest()
-"""The root of the tree without leaves (RFC 9162, section 2.1.1)."""
+"""The root hash of an empty tree (RFC 9162, section 2.1.1)."""
 
-_NOT_INCLUDED: Final = "nothing proves that the log has this entry"
+_NOT_INCLUDED: Final = "the inclusion proof does not show that the log contains this entry"
 
 
 class NodePosition(NamedTuple):
-    """The place of a complete subtree's root: its height, and its number at that height."""
+    """The position of a complete subtree's root: its height, and its index among nodes of that height."""
 
     level: int
-    index: int  # type: ignore[assignment] # nobody searches these tuples
+    index: int  # type: ignore[assignment] # This shadows tuple.index, which is never called.
 
 
 class Node(NamedTuple):
-    """The root of a complete subtree, which never changes."""
+    """The position and hash of a complete subtree's root, which never changes as the tree grows."""
 
     level: int
-    index: int  # type: ignore[assignment] # nobody searches these tuples
+    index: int  # type: ignore[assignment] # This shadows tuple.index, which is never called.
     hash: bytes
 
 
 NodeSource: TypeAlias = Callable[[int, int], bytes]
-"""Returns the stored hash at a level and an index."""
+"""A function that returns the stored hash for a given level and index."""
 
 
 def leaf_hash(data: bytes) -> bytes:
@@ -53,14 +53,20 @@ def node_hash(left: bytes, right: bytes) -> bytes:
 
 
 def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root: bytes) -> None:
-    """Refuse a proof that does not show the leaf at ``index``, by the steps of RFC 9162, section 2.1.3.2."""
-    # 1. the index lies in the tree
+    """Verify that a leaf hash is at ``index`` in the tree with the given size and root hash.
+
+    The numbered comments are the steps of RFC 9162, section 2.1.3.2.
+
+    Raises:
+        ProofError: The proof is invalid.
+    """
+    # 1. The index must be inside the tree.
     if not 0 <= index < size or not _are_hashes(leaf, *proof, root):
         raise ProofError(_NOT_INCLUDED)
-    # 2, 3.
+    # 2 and 3. Start at the leaf.
     fn, sn = index, size - 1
     r = leaf
-    # 4. climb, one hash of the path at a time
+    # 4. Move toward the root, using one hash of the proof at a time.
     for p in proof:
         if sn == 0:  # a.
             raise ProofError(_NOT_INCLUDED)
@@ -73,7 +79,7 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
             r = node_hash(r, p)
         fn >>= 1  # c.
         sn >>= 1
-    # 5.
+    # 5. The proof must end exactly at the expected root.
     if sn != 0 or r != root:
         raise ProofError(_NOT_INCLUDED)
 
@@ -83,9 +89,9 @@ def _are_hashes(*hashes: bytes) -> bool:
 
 
 class Frontier(Frozen, kw_only=False):
-    """The right edge of a growing tree, from which follow its root and the next nodes.
+    """The right edge of a Merkle tree, which is enough to compute the root hash and to append leaves.
 
-    It has the root of one complete subtree for each set bit of ``size``, the largest first.
+    ``nodes`` contains the root hash of one complete subtree for each set bit of ``size``, largest first.
     """
 
     size: int = 0
@@ -95,7 +101,7 @@ class Frontier(Frozen, kw_only=False):
         if self.size < 0 or len(self.nodes) != self.size.bit_count():
             raise ValueError(f"a tree of {self.size} leaves is not covered by {len(self.nodes)} nodes")
         if not _are_hashes(*self.nodes):
-            raise ValueError(f"a node is a hash of {HASH_SIZE} bytes")
+            raise ValueError(f"a node must be a hash of {HASH_SIZE} bytes")
 
     def root(self) -> bytes:
         if not self.nodes:
@@ -103,13 +109,13 @@ class Frontier(Frozen, kw_only=False):
         return _fold_hashes(self.nodes)
 
     def extend(self, leaves: Iterable[bytes]) -> tuple["Frontier", list[Node]]:
-        """Return the frontier after more leaf hashes, and the nodes that they complete."""
+        """Append leaf hashes, and return the new frontier and the newly completed nodes, including leaves."""
         size = self.size
         edge = list(self.nodes)
         completed: list[Node] = []
         for leaf in leaves:
             if len(leaf) != HASH_SIZE:
-                raise ValueError(f"a leaf is a hash of {HASH_SIZE} bytes")
+                raise ValueError(f"a leaf must be a hash of {HASH_SIZE} bytes")
             node, level = leaf, 0
             completed.append(Node(0, size, leaf))
             while size >> level & 1:
@@ -122,7 +128,7 @@ class Frontier(Frozen, kw_only=False):
 
 
 def _fold_hashes(nodes: Iterable[bytes]) -> bytes:
-    """Return the root over neighbouring complete subtrees."""
+    """Combine the hashes of adjacent complete subtrees, from right to left, into one root hash."""
     right, *rest = reversed(tuple(nodes))
     for left in rest:
         right = node_hash(left, right)
@@ -130,23 +136,26 @@ def _fold_hashes(nodes: Iterable[bytes]) -> bytes:
 
 
 def frontier_nodes(size: int) -> list[NodePosition]:
+    """Return the positions of the nodes that make up the ``Frontier`` of a tree with ``size`` leaves."""
     if size < 0:
-        raise ValueError(f"no tree has {size} leaves")
+        raise ValueError(f"a tree cannot have {size} leaves")
     return _complete_subtrees(0, size)
 
 
 def inclusion_nodes(index: int, size: int) -> list[NodePosition]:
+    """Return the positions of the stored nodes that ``prove_inclusion`` reads for the same arguments."""
     return [node for start, end in inclusion_path(index, size) for node in _complete_subtrees(start, end)]
 
 
 def prove_inclusion(index: int, size: int, node: NodeSource) -> list[bytes]:
+    """Return the inclusion proof for the leaf at ``index`` in a tree with ``size`` leaves."""
     return [_range_hash(start, end, node) for start, end in inclusion_path(index, size)]
 
 
 def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
-    """List the ranges of leaves whose hashes are PATH(m, D_n), lowest first (RFC 9162, section 2.1.3.1)."""
+    """Return the leaf ranges whose hashes form an inclusion proof, bottom up (RFC 9162, section 2.1.3.1)."""
     if not 0 <= index < size:
-        raise ValueError(f"no leaf {index} in a tree of {size}")
+        raise ValueError(f"there is no leaf {index} in a tree of {size} leaves")
     ranges: list[tuple[int, int]] = []
     start, end = 0, size
     while end - start > 1:
@@ -161,12 +170,12 @@ def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
 
 
 def _split_range(start: int, end: int) -> int:
-    """Return where the RFC's k, the largest power of two smaller than the length, divides a range."""
+    """Return the split point of a range: ``start`` plus the largest power of two below the range's length."""
     return start + (1 << (end - start - 1).bit_length() - 1)
 
 
 def _complete_subtrees(start: int, end: int) -> list[NodePosition]:
-    """List the complete subtrees that cover a range, the largest first."""
+    """Return the complete subtrees that cover a range of leaves, largest first."""
     nodes: list[NodePosition] = []
     while start < end:
         level = (end - start).bit_length() - 1

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""C2SP signed notes with Ed25519 keys (c2sp.org/signed-note), and checkpoints as notes (tlog-checkpoint).
+"""C2SP signed notes with Ed25519 keys (c2sp.org/signed-note), and checkpoints (c2sp.org/tlog-checkpoint).
 
-A note is a text, an empty line, and signature lines ``— <key name> base64(key id || signature)``.  A note has
-one spelling: it is refused unless writing it again gives the same bytes.
+A signed note consists of a text, an empty line, and signature lines of the form
+``— <key name> base64(key ID || signature)``. Only the canonical encoding is accepted: a note is rejected
+unless serializing it again produces the same bytes.
 """
 
 import re
@@ -19,7 +20,7 @@ from quorumseal.proofs.strict_json.document import MAX_INTEGER
 
 MAX_NOTE_BYTES: Final = 512 * 1024
 MAX_SIGNATURES: Final = 64
-"""C2SP demands room for 16 or more; post-quantum cosignatures take nearly 5 kB each."""
+"""C2SP requires support for at least 16 signatures. A post-quantum cosignature can take nearly 5 kB."""
 
 _ED25519: Final = b"\x01"
 """The signature type of a plain signature of the note's text."""
@@ -29,39 +30,44 @@ _CONTROLS: Final = re.compile(r"[\x00-\x09\x0b-\x1f]")
 
 
 def note_key_id(name: str, key: PublicKey, *, kind: bytes = _ED25519) -> bytes:
-    """Return the four bytes that, with the name, help to find a key; they prove nothing."""
+    """Return a key's four-byte ID. The ID only helps to find the key, and does not authenticate it."""
     return sha256(name.encode() + b"\n" + kind + key.raw).digest()[:KEY_ID_SIZE]
 
 
 def sign_note(text: str, private_key: PrivateKey, key_name: str) -> bytes:
-    """Return the note of a text, which must end in a newline, with one signature."""
+    """Sign a text, which must end with a newline, and return the signed note."""
     key_id = note_key_id(key_name, private_key.public)
     line = signature_line(key_name, key_id + private_key.sign(text.encode()))
     return f"{text}\n{line}".encode()
 
 
 def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> str:
-    """Return the text of a note that one of the keys signed.
+    """Verify that one of the keys signed a note under ``key_name``, and return the note's text.
 
-    Lines of unknown keys are ignored.  An invalid one with a known key's name and id refuses the whole note.
+    Signature lines from unknown keys are ignored.
+
+    Raises:
+        ProofError: The note is malformed, none of the keys signed it, or a line with a known key's name and
+            ID
+            is invalid.
     """
     known = {note_key_id(key_name, key): key for key in keys}
     text, signatures = split_note(note)
     blobs = [blob for name, blob in signatures if name == key_name and blob[:KEY_ID_SIZE] in known]
     if not blobs:
-        raise ProofError(f"no key of {key_name} signed this note")
+        raise ProofError(f"the note is not signed by a known key of {key_name}")
     for blob in blobs:
         try:
             known[blob[:KEY_ID_SIZE]].verify(blob[KEY_ID_SIZE:], text.encode())
         except BadSignatureError as reason:
-            raise ProofError(f"{key_name} did not make its signature") from reason
+            raise ProofError(f"the signature of {key_name} is invalid") from reason
     return text
 
 
 def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
-    """Split a note into its text and unverified pairs (key name, key id || signature)."""
+    """Split a note into its text and its unverified signatures, each as (key name, key ID || signature)."""
     if len(note) > MAX_NOTE_BYTES:
-        raise ProofError(f"a signed note has at most {MAX_NOTE_BYTES} bytes")
+        raise ProofError(f"a signed note can have at most {MAX_NOTE_BYTES} bytes")
     try:
         whole = note.decode()
         text, tail = whole.rsplit("\n\n", 1)
@@ -69,11 +75,11 @@ def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
         signatures = [*map(_read_signature_line, lines)]
     except ValueError:
         raise ProofError("this is not a signed note") from None
-    again = f"{text}\n\n" + "".join(signature_line(name, blob) for name, blob in signatures)
-    if again != whole or _CONTROLS.search(whole):
-        raise ProofError("this is not a signed note in its one spelling")
+    canonical = f"{text}\n\n" + "".join(signature_line(name, blob) for name, blob in signatures)
+    if canonical != whole or _CONTROLS.search(whole):
+        raise ProofError("this is not a signed note in canonical form")
     if len(set(lines)) < len(lines) or len(lines) > MAX_SIGNATURES:
-        raise ProofError(f"a signed note has at most {MAX_SIGNATURES} signatures, and none twice")
+        raise ProofError(f"a signed note can have at most {MAX_SIGNATURES} signatures, with no duplicates")
     return text + "\n", signatures
 
 
@@ -86,15 +92,15 @@ def _read_signature_line(line: str) -> tuple[str, bytes]:
 
 
 def signature_line(name: str, blob: bytes) -> str:
-    """Return the line of one signature, with its newline."""
+    """Format one signature line of a note, including the trailing newline."""
     return f"{_EM_DASH} {name} {b64encode(blob).decode()}\n"
 
 
 class Checkpoint(Frozen, kw_only=False):
-    """What a log signs: its origin, its number of entries, and their root.
+    """The statement that a log signs: its origin (name), its number of entries, and its Merkle root hash.
 
-    C2SP allows extension lines.  A checkpoint with any is refused: in unchecked signed lines a log could
-    tell two parties different things.
+    C2SP allows extension lines, but this implementation rejects them. A log could use signed lines that
+    nobody checks to tell different things to different parties.
     """
 
     origin: str
@@ -103,29 +109,30 @@ class Checkpoint(Frozen, kw_only=False):
 
     def __post_init__(self) -> None:
         if not self.origin.isprintable() or not self.origin:
-            raise ValueError(f"an origin is one printable line, not {quoted(self.origin)}")
+            raise ValueError(f"an origin must be one printable line, got {quoted(self.origin)}")
         if not 0 <= self.size <= MAX_INTEGER:
-            raise ValueError(f"a log's size lies between 0 and {MAX_INTEGER}, {self.size} does not")
+            raise ValueError(f"a log's size must be between 0 and {MAX_INTEGER}, got {self.size}")
         if len(self.root) != HASH_SIZE:
-            raise ValueError(f"a root is a hash of {HASH_SIZE} bytes, not of {len(self.root)}")
+            raise ValueError(f"a root hash must have {HASH_SIZE} bytes, got {len(self.root)}")
         if self.size == 0 and self.root != EMPTY_ROOT:
-            raise ValueError(f"the empty log's root is {EMPTY_ROOT.hex()}, not {self.root.hex()}")
+            raise ValueError(f"the empty log's root must be {EMPTY_ROOT.hex()}, got {self.root.hex()}")
 
     @property
     def text(self) -> str:
-        """The three lines that are signed."""
+        """The three lines of text that the log and the witnesses sign."""
         return f"{self.origin}\n{self.size}\n{b64encode(self.root).decode()}\n"
 
 
 def sign_checkpoint(checkpoint: Checkpoint, private_key: PrivateKey) -> bytes:
+    """Return a checkpoint as a signed note, using the log's origin as the key name."""
     return sign_note(checkpoint.text, private_key, checkpoint.origin)
 
 
 def open_checkpoint(note: bytes, origin: str, keys: Iterable[PublicKey]) -> Checkpoint:
-    """Return the checkpoint in a note that one of the log's keys signed; refuse any other."""
+    """Verify that a note is a checkpoint for ``origin`` signed by one of the keys, and parse it."""
     checkpoint = _read_checkpoint(open_note(note, origin, keys))
     if checkpoint.origin != origin:
-        raise ProofError(f"this checkpoint is of {quoted(checkpoint.origin)}, not of {quoted(origin)}")
+        raise ProofError(f"this checkpoint is for the log {quoted(checkpoint.origin)}, not {quoted(origin)}")
     return checkpoint
 
 
@@ -136,5 +143,5 @@ def _read_checkpoint(text: str) -> Checkpoint:
     except ValueError as reason:
         raise ProofError("the note's text is not a checkpoint") from reason
     if checkpoint.text != text:
-        raise ProofError("the note's text is not a checkpoint in its one spelling")
+        raise ProofError("the note's text is not a checkpoint in canonical form")
     return checkpoint

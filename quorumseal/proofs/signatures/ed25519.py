@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Strict Ed25519 (RFC 8032), so that every verifier gives the same answer.
+"""Ed25519 (RFC 8032) with strict validation, so that every verifier accepts the same signatures.
 
-A key must be in the prime-order group.  libsodium refuses S ≥ L and an R of small order, recomputes R and
-compares its bytes; under such a key, an R that verifies is therefore canonical and in the group, too.
+Ed25519 libraries disagree about edge cases, so this module requires a public key to be in the prime-order
+subgroup. libsodium rejects a signature if S ≥ L or if R has small order, and it recomputes R and compares the
+bytes. With such a key, any R that passes is therefore canonical and in the subgroup as well.
 """
 
 from collections.abc import Callable
@@ -21,9 +22,9 @@ _SIGNATURE_BYTES: Final = 64
 
 
 def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
-    """Check a public key, and return its function that verifies (signature, message)."""
+    """Validate a raw public key, and return a function that verifies a signature and a message with it."""
     if not bindings.crypto_core_ed25519_is_valid_point(raw):
-        raise InvalidKeyError(f"this is not the one spelling of an Ed25519 point of prime order: {raw.hex()}")
+        raise InvalidKeyError(f"this is not a canonical Ed25519 point of prime order: {raw.hex()}")
 
     def verify(signature: bytes, message: bytes) -> None:
         if len(signature) != _SIGNATURE_BYTES:
@@ -31,18 +32,20 @@ def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
         try:
             bindings.crypto_sign_open(signature + message, raw)
         except NotSignedError:
-            raise BadSignatureError("the signature is invalid: another key or another message") from None
+            raise BadSignatureError("the signature is invalid for this key and message") from None
 
     return verify
 
 
 def signer(secret: bytes) -> Callable[[bytes], bytes]:
+    """Return a function that signs messages with the private key that has this 32-byte seed."""
     _, expanded = bindings.crypto_sign_seed_keypair(secret)
     return lambda message: bindings.crypto_sign(message, expanded)[:_SIGNATURE_BYTES]
 
 
 def public_of(secret: bytes) -> bytes:
+    """Return the raw public key for a 32-byte seed."""
     if len(secret) != SECRET_BYTES:
-        raise ValueError(f"an Ed25519 seed has {SECRET_BYTES} bytes, got {len(secret)}")
+        raise ValueError(f"an Ed25519 seed must have {SECRET_BYTES} bytes, got {len(secret)}")
     public, _ = bindings.crypto_sign_seed_keypair(secret)
     return public

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""DER (as far as ECDSA needs it), base64, PEM and OpenSSH's strings, each read in one spelling only."""
+"""Strict encoders and decoders for base64, PEM, the SSH wire format, and DER-encoded ECDSA signatures."""
 
 import base64
 from typing import Annotated, Final, TypeAlias
@@ -9,19 +9,19 @@ from quorumseal.proofs.strict_json.objects import text_format
 
 _DER_INTEGER, _DER_SEQUENCE = 0x02, 0x30
 _MAX_NUMBER_BYTES: Final = 33
-"""Of P-256, with the zero that keeps a number positive.  So DER needs one byte for each length."""
+"""The size of a P-256 integer plus a leading zero byte. At this size, every DER length fits in one byte."""
 _PEM_LINE_CHARS: Final = 64
 _MAX_PEM_BYTES: Final = 16 * 1024
 
 
 def decode_base64(text: str) -> bytes:
-    """Read canonical base64 with padding (RFC 4648, section 4); raise a ValueError for any other."""
+    """Decode canonical base64 with padding (RFC 4648, section 4). Raise ``ValueError`` for anything else."""
     try:
         data = base64.b64decode(text, validate=True)
     except ValueError:
         raise ValueError("this is not base64") from None
     if encode_base64(data) != text:
-        raise ValueError("this is not base64 in its one spelling")
+        raise ValueError("this is not base64 in canonical form")
     return data
 
 
@@ -37,7 +37,10 @@ def write_pem(label: str, der: bytes) -> bytes:
 
 
 def read_pem(pem: bytes | str, *labels: str) -> tuple[str, bytes]:
-    """Return label and DER of a file's only PEM block; line ends and surrounding blanks may differ."""
+    """Parse a file that contains exactly one PEM block with one of the labels, and return its label and DER.
+
+    Any line endings and surrounding white space are accepted. Other deviations raise ``ValueError``.
+    """
     try:
         text = pem if isinstance(pem, str) else pem.decode("ascii")
     except UnicodeDecodeError:
@@ -49,18 +52,18 @@ def read_pem(pem: bytes | str, *labels: str) -> tuple[str, bytes]:
         if lines and lines[0] == f"-----BEGIN {label}-----":
             der = decode_base64("".join(lines[1:-1]))
             if write_pem(label, der).decode().splitlines() != lines:
-                raise ValueError("it is folded or ended in an unusual way")
+                raise ValueError("its line lengths or its END line are not in the standard PEM form")
             return label, der
     raise ValueError(f"its first line does not say BEGIN {' or BEGIN '.join(labels)}")
 
 
 def ssh_string(data: bytes) -> bytes:
-    """Return the bytes after their length (RFC 4251, section 5)."""
+    """Encode bytes as an SSH string, which has a four-byte length prefix (RFC 4251, section 5)."""
     return len(data).to_bytes(4) + data
 
 
 def der_from_ssh(numbers: bytes) -> bytes:
-    """Return an ECDSA signature in DER; OpenSSH writes its two numbers without a frame (RFC 5656)."""
+    """Convert an ECDSA signature from the SSH format, which is two integers (RFC 5656), to DER."""
     reader = SshReader(numbers)
     both = reader.string(), reader.string()
     reader.require_end()
@@ -71,7 +74,7 @@ def der_from_ssh(numbers: bytes) -> bytes:
 
 
 class SshReader:
-    """Reads OpenSSH's numbers, and its strings after their length; raises a ValueError where bytes lack."""
+    """Reads integers and strings in the SSH wire format. Raises ``ValueError`` if the data is too short."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -85,12 +88,12 @@ class SshReader:
     def take(self, size: int) -> bytes:
         taken, self._data = self._data[:size], self._data[size:]
         if len(taken) != size:
-            raise ValueError("it is cut short")
+            raise ValueError("it is truncated")
         return taken
 
     def require_end(self) -> None:
         if self._data:
-            raise ValueError("something follows it")
+            raise ValueError("it has trailing data")
 
 
 def _read_base64(text: str) -> bytes:

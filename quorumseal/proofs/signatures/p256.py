@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """ECDSA over P-256 with SHA-256, signatures in strict DER (FIPS 186-5; RFC 3279, section 2.2.3).
 
-``cryptography`` is loaded at the first such key, to keep verifiers quick that meet none.  ECDSA has two valid
-S for every R, which is harmless: a statement is known by its payload, never by its signature.
+The ``cryptography`` package is slow to import, so it is loaded only when a P-256 key is first used. ECDSA
+signatures are malleable, because every R has two valid values of S. That is harmless here, because a
+statement is identified by its payload and never by its signature.
 """
 
 from collections.abc import Callable
@@ -23,12 +24,12 @@ _N: Final = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
 
 def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
-    """Check a public key, and return its function that verifies (signature, message)."""
+    """Validate a raw public key, and return a function that verifies a signature and a message with it."""
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives.asymmetric import ec, utils
 
     if raw[0] != _UNCOMPRESSED:
-        raise InvalidKeyError(f"an uncompressed point begins with 04, not {raw[0]:02x}")
+        raise InvalidKeyError(f"an uncompressed point must begin with 04, not {raw[0]:02x}")
     try:
         key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), raw)
     except ValueError:
@@ -41,11 +42,11 @@ def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
         except ValueError:
             raise BadSignatureError("the signature is malformed: it is not two numbers in DER") from None
         if not (0 < r < _N and 0 < s < _N) or utils.encode_dss_signature(r, s) != signature:
-            raise BadSignatureError("the signature is malformed: a number is out of range or spelt otherwise")
+            raise BadSignatureError("the signature is malformed: a number is out of range or not canonical")
         try:
             key.verify(signature, message, algorithm)
         except InvalidSignature:
-            raise BadSignatureError("the signature is invalid: another key or another message") from None
+            raise BadSignatureError("the signature is invalid for this key and message") from None
 
     return verify
 
@@ -56,7 +57,7 @@ def _ecdsa_for_verifying() -> "ECDSA":
     from cryptography.hazmat.primitives.hashes import SHA256
 
     class Ecdsa(ec.ECDSA):
-        """``ECDSA(SHA256())``, without the forty modules that its constructor loads to ask who can sign."""
+        """``ECDSA(SHA256())`` without its constructor, which imports about 40 unneeded modules."""
 
         algorithm = SHA256()
         deterministic_signing = False
@@ -68,7 +69,7 @@ def _ecdsa_for_verifying() -> "ECDSA":
 
 
 def signer(secret: bytes) -> Callable[[bytes], bytes]:
-    """Return the function that signs messages with a 32-byte scalar, without randomness (RFC 6979)."""
+    """Return a function that signs messages deterministically (RFC 6979) with a 32-byte private scalar."""
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256
 
@@ -78,6 +79,7 @@ def signer(secret: bytes) -> Callable[[bytes], bytes]:
 
 
 def public_of(secret: bytes) -> bytes:
+    """Return the public key for a 32-byte private scalar, as an uncompressed point."""
     numbers = _private_key(secret).public_key().public_numbers()
     return bytes([_UNCOMPRESSED]) + numbers.x.to_bytes(32, "big") + numbers.y.to_bytes(32, "big")
 
@@ -87,5 +89,5 @@ def _private_key(secret: bytes) -> "EllipticCurvePrivateKey":
 
     number = int.from_bytes(secret, "big")
     if len(secret) != _SCALAR_BYTES or not 0 < number < _N:
-        raise ValueError("a P-256 private key is a number from 1 to n - 1 in 32 bytes")
+        raise ValueError("a P-256 private key must be a 32-byte number from 1 to n - 1")
     return ec.derive_private_key(number, ec.SECP256R1())

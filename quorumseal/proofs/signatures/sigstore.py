@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sigstore bundles (v0.3) with a public key, for cosign, Kyverno and others."""
+"""Exports a signature as a Sigstore bundle (v0.3), for tools such as cosign and Kyverno."""
 
 from typing import Final
 
@@ -12,9 +12,9 @@ BUNDLE: Final = "application/vnd.dev.sigstore.bundle.v0.3+json"
 
 
 def sigstore_bundle(envelope: Envelope, key: PublicKey) -> bytes:
-    """Return one key's signature as a bundle without a certificate or an entry of Rekor."""
+    """Return a Sigstore bundle with one key's signature. It has no certificate and no Rekor entry."""
     (signature,) = (signature for signature in envelope.signatures if signature.keyid == key.id)
-    # Sigstore's libraries pass over a signature whose keyid is not OpenSSH's fingerprint.
+    # Sigstore's libraries ignore a signature unless its keyid is the key's OpenSSH fingerprint.
     renamed = Signature(keyid=key.fingerprint, sig=signature.sig)
     return write_json(
         {

@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The only JSON reader for signed or received bytes.
+"""Strict JSON parsing for Quorumseal's signed documents and messages.
 
-``document`` turns bytes into JSON, and ``objects`` turns that into classes, with ``fields`` and ``values``.
+Ordinary JSON parsers disagree about duplicate keys, large numbers, and invalid Unicode. An attacker could use
+those differences to make a signer and a verifier read the same bytes differently, so this package rejects all
+such input. It also limits size and nesting, so that a hostile document cannot exhaust memory.
+
+``document`` converts between bytes and plain Python values. ``objects`` converts between those values and
+typed, immutable classes. It uses ``fields`` to read an object's fields and to detect unknown fields, and
+``values`` to validate names, digests, and timestamps. Invalid input raises ``FormatError``.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Read the fields of a JSON object by name and type; refuse unknown ones."""
+"""Reads the fields of a JSON object by name and type, and detects unknown fields."""
 
 import json
 import re
@@ -14,9 +14,10 @@ _PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
 
 
 class FieldReader:
-    """The fields of one object.  Read each, then call ``require_all_read`` on the outermost object.
+    """Provides typed access to the fields of one JSON object, and records which fields have been read.
 
-    Every error names the field's path, what was expected and what was found.
+    Read every expected field, and then call ``require_all_read`` on the outermost reader to reject unknown
+    fields. A missing or invalid field raises ``FormatError``, whose message includes the field's path.
     """
 
     __slots__ = ("_children", "_index", "_parent", "_place", "_read", "_values")
@@ -33,17 +34,17 @@ class FieldReader:
 
     @property
     def where(self) -> str:
-        """The object's path in the document, computed only for errors: it costs time."""
+        """The object's path in the document. It is computed on demand, because only errors need it."""
         if self._parent is None:
             return self._place
         return self._parent.path(self._place) + ("" if self._index is None else f"[{self._index}]")
 
     def __contains__(self, name: str) -> bool:
-        """Whether the field exists; this does not count as reading it."""
+        """Return whether the field exists, without marking it as read."""
         return name in self._values
 
     def names(self) -> tuple[str, ...]:
-        """Return all names, for objects whose keys are data."""
+        """Return all field names. This is for objects that are used as maps with arbitrary keys."""
         return tuple(self._values)
 
     def value(self, name: str) -> JsonValue:
@@ -58,8 +59,8 @@ class FieldReader:
         self._read.add(name)
         if isinstance(value := self._values.get(name), str):
             return value
-        self.value(name)  # refuses one that is missing
-        raise self.invalid_field(name, "a text")
+        self.value(name)  # This raises a more specific error if the field is missing.
+        raise self.invalid_field(name, "a string")
 
     def require_constant(self, name: str, expected: str) -> None:
         if self.value(name) != expected:
@@ -88,7 +89,7 @@ class FieldReader:
         return value
 
     def object(self, name: str) -> "FieldReader":
-        """Return the fields of an object; ``require_all_read`` checks them, too."""
+        """Return a reader for a nested object. This reader's ``require_all_read`` also covers that object."""
         return self._child(self.value(name), name)
 
     def objects(self, name: str) -> "list[FieldReader]":
@@ -98,7 +99,7 @@ class FieldReader:
         texts = []
         for index, item in enumerate(self.values(name)):
             if not isinstance(item, str):
-                raise _invalid_field(f"{self.path(name)}[{index}]", "a text", item)
+                raise _invalid_field(f"{self.path(name)}[{index}]", "a string", item)
             texts.append(item)
         return texts
 
@@ -119,17 +120,18 @@ class FieldReader:
                 raise FormatError(f"{self.path(name)} is not a known field")
 
     def require_all_read(self) -> None:
-        """Refuse unread fields, here and in the objects read from here."""
+        """Raise ``FormatError`` if this object, or a nested object read from it, has an unread field."""
         if not self._read.issuperset(self._values):
             self.require_known(*self._read)
         for child in self._children:
             child.require_all_read()
 
     def path(self, name: str) -> str:
-        return f"{self.where}.{name}" if _PLAIN_NAME.fullmatch(name) else f"{self.where}[{_shown(name)}]"
+        """Return a field's path for use in an error message, with an unusual name quoted and escaped."""
+        return f"{self.where}.{name}" if _PLAIN_NAME.fullmatch(name) else f"{self.where}[{_describe(name)}]"
 
     def invalid_field(self, name: str, expected: str) -> FormatError:
-        """Return the error for a field that breaks a rule of the caller."""
+        """Return an error for a field that fails the caller's own check, given what was expected."""
         return _invalid_field(self.path(name), expected, self._values.get(name))
 
     def _child(self, value: JsonValue, name: str, index: int | None = None) -> "FieldReader":
@@ -144,10 +146,10 @@ class FieldReader:
 
 
 def _invalid_field(where: str, expected: str, value: JsonValue) -> FormatError:
-    return FormatError(f"{where}: expected {expected}, got {_shown(value)}")
+    return FormatError(f"{where}: expected {expected}, got {_describe(value)}")
 
 
-def _shown(value: JsonValue) -> str:
+def _describe(value: JsonValue) -> str:
     match value:
         case dict():
             return "an object"

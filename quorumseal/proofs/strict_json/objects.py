@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Classes that are JSON objects, described by their fields:
+"""Maps JSON objects to typed, immutable classes.
 
-    class Need(JsonObject):
+A subclass of ``JsonObject`` declares its JSON fields as annotated attributes::
+
+    class Requirement(JsonObject):
         role: Name
-        threshold: Annotated[int, Between(1, 64)]
+        threshold: Annotated[int, Bounds(1, 64)]
         until: datetime | None = None
 
-Reader and writer follow from this.  ``Name`` is a ``str`` with a check.
+The parser and the serializer are both derived from these annotations. An alias such as ``Name`` is a ``str``
+that is validated when it is read. A field may be absent only if its type allows None, and a value of None is
+written by omitting the field. Attribute names are the JSON field names, so renaming an attribute changes the
+signed or stored format.
 """
 
 from collections.abc import Callable, Iterable
@@ -27,18 +32,18 @@ _MAX_SECONDS: Final = 366 * 86400
 
 
 class FieldFormat(Frozen, kw_only=False, eq=False):
-    """How a value is read from a field, and written to it."""
+    """The functions that read and write the JSON representation of one type of value."""
 
     read: Callable[[FieldReader, str], Any]
     write: Callable[[Any], JsonValue] = lambda value: value
     read_all: Callable[[FieldReader, str], Iterable[Any]] | None = None
-    """How a list of such values is read; None where none is ever listed."""
+    """Reads a list of such values. It is None for types that cannot be list items."""
     unit: str = ""
-    """A suffix of the field's name."""
+    """A suffix that is added to the attribute's name to form the JSON name, such as ``_seconds``."""
 
 
 class Bounds(Frozen, kw_only=False):
-    """The bounds of a number, or of a list's length."""
+    """The inclusive range for a number, or for the length of a list."""
 
     minimum: int
     maximum: int = MAX_INTEGER
@@ -50,7 +55,7 @@ class Bounds(Frozen, kw_only=False):
 
 
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
-    """Return the format of a text that ``parse`` checks.  Its errors get the path of the field."""
+    """Return the format for a value that is stored as a string. Parse errors get the field's path."""
 
     def read(fields: FieldReader, name: str, listed: str | None = None) -> Any:
         text = fields.text(name) if listed is None else listed
@@ -65,7 +70,7 @@ def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) 
 
 
 def hex_format(size: int) -> FieldFormat:
-    """Return the format of so many bytes, in lower-case hexadecimal digits."""
+    """Return the format for exactly ``size`` bytes that are stored as lowercase hexadecimal digits."""
 
     def parse(text: str) -> bytes:
         if len(text) != 2 * size or text.strip("0123456789abcdef"):
@@ -85,9 +90,9 @@ def _read_any_object(fields: FieldReader, name: str) -> dict[str, JsonValue]:
 _T = TypeVar("_T")
 _INLINE, _NOT_IN_JSON = "inline", "elsewhere"
 Inline: TypeAlias = Annotated[_T, _INLINE]
-"""An object whose fields are written among those of its parent."""
+"""Marks a nested object whose fields are written directly into its parent object."""
 NotInJson: TypeAlias = Annotated[_T, _NOT_IN_JSON]
-"""A field that the caller of ``read`` passes in, from another part of the document."""
+"""Marks an attribute that is not a JSON field. The caller of ``read`` passes in its value."""
 
 Name: TypeAlias = Annotated[str, text_format(values.check_name)]
 Digest: TypeAlias = Annotated[str, text_format(values.check_digest)]
@@ -101,33 +106,37 @@ AnyObject: TypeAlias = Annotated[dict[str, JsonValue], FieldFormat(_read_any_obj
 
 
 class FieldSpec(Frozen, kw_only=False):
-    """One field of an object."""
+    """Describes how one attribute of a ``JsonObject`` maps to JSON."""
 
     attribute: str
     name: str
-    """The JSON name; a duration's ends in ``_seconds``."""
-    spelling: FieldFormat
+    """The JSON field name. For a duration, it ends in ``_seconds``."""
+    field_format: FieldFormat
     optional: bool
     inline: type["JsonObject"] | None
 
 
 class JsonObject(Frozen):
-    """A value that is a JSON object."""
+    """The base class for immutable values that are read from and written to JSON objects."""
 
     @classmethod
-    def read(cls, fields: FieldReader, /, **elsewhere: Any) -> Self:
-        """Return the object; the caller then calls ``require_all_read`` on the outermost fields."""
-        found = elsewhere
+    def read(cls, fields: FieldReader, /, **extra_attributes: Any) -> Self:
+        """Read and validate an instance. Keyword arguments supply the ``NotInJson`` attributes.
+
+        This does not detect unknown fields. The caller must call ``require_all_read`` on the outermost
+        reader.
+        """
+        found = extra_attributes
         for spec in field_specs(cls):
             if spec.inline is not None:
                 found[spec.attribute] = spec.inline.read(fields)
             elif spec.optional and spec.name not in fields:
                 found[spec.attribute] = None
             else:
-                found[spec.attribute] = spec.spelling.read(fields, spec.name)
-        made = cls(**found)
-        made.check()
-        return made
+                found[spec.attribute] = spec.field_format.read(fields, spec.name)
+        instance = cls(**found)
+        instance.check()
+        return instance
 
     def to_json(self) -> dict[str, JsonValue]:
         written: dict[str, JsonValue] = {}
@@ -136,37 +145,37 @@ class JsonObject(Frozen):
             if spec.inline is not None:
                 written |= value.to_json()
             elif value is not None:
-                written[spec.name] = spec.spelling.write(value)
+                written[spec.name] = spec.field_format.write(value)
         return written
 
     def check(self) -> None:
-        """Refuse fields that contradict each other; subclasses override this."""
+        """Raise an error if the fields are inconsistent. ``read`` calls this; the constructor does not."""
 
 
 @cache
 def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
-    """Return how each field is written, in the order of the class."""
-    described = []
+    """Return the JSON mapping for each attribute of a class, in declaration order."""
+    specs = []
     for attribute, annotation in field_annotations(kind).items():
-        marks = getattr(annotation, "__metadata__", ())
-        if _NOT_IN_JSON in marks:
+        metadata = getattr(annotation, "__metadata__", ())
+        if _NOT_IN_JSON in metadata:
             continue
         optional = NoneType in get_args(annotation)
-        spelling = _format_of(annotation)
-        inline = annotation.__origin__ if _INLINE in marks else None
-        described.append(FieldSpec(attribute, attribute + spelling.unit, spelling, optional, inline))
-    return tuple(described)
+        field_format = _format_of(annotation)
+        inline = annotation.__origin__ if _INLINE in metadata else None
+        specs.append(FieldSpec(attribute, attribute + field_format.unit, field_format, optional, inline))
+    return tuple(specs)
 
 
 def _format_of(kind: Any) -> FieldFormat:
-    marks, bounds = getattr(kind, "__metadata__", ()), None
-    if marks:
+    metadata, bounds = getattr(kind, "__metadata__", ()), None
+    if metadata:
         kind = kind.__origin__
-    for mark in marks:
-        if isinstance(mark, FieldFormat):
-            return mark
-        if isinstance(mark, Bounds):
-            bounds = mark
+    for marker in metadata:
+        if isinstance(marker, FieldFormat):
+            return marker
+        if isinstance(marker, Bounds):
+            bounds = marker
     if kind in _FORMATS:
         return _FORMATS[kind]
     if kind is int:
@@ -178,7 +187,7 @@ def _format_of(kind: Any) -> FieldFormat:
         return _list_format(_format_of(first), bounds)
     if origin is frozenset:
         return _set_format(_format_of(first), bounds)
-    if origin is not None:  # a type or None
+    if origin is not None:  # This is an optional type, ``X | None``.
         return _format_of(first)
     if issubclass(kind, StrEnum):
         return FieldFormat(lambda fields, name: fields.choice(name, kind), str)
@@ -186,8 +195,8 @@ def _format_of(kind: Any) -> FieldFormat:
 
 
 def _integer_format(bounds: Bounds) -> FieldFormat:
-    least, most = bounds.minimum, bounds.maximum
-    return FieldFormat(lambda fields, name: fields.integer(name, at_least=least, at_most=most))
+    minimum, maximum = bounds.minimum, bounds.maximum
+    return FieldFormat(lambda fields, name: fields.integer(name, at_least=minimum, at_most=maximum))
 
 
 def _duration_format(bounds: Bounds) -> FieldFormat:
@@ -199,24 +208,24 @@ def _duration_format(bounds: Bounds) -> FieldFormat:
     )
 
 
-def _list_format(each: FieldFormat, bounds: Bounds | None) -> FieldFormat:
-    read_all = each.read_all
-    assert read_all is not None  # noqa: S101 - a mistake in a class of ours
+def _list_format(item_format: FieldFormat, bounds: Bounds | None) -> FieldFormat:
+    read_all = item_format.read_all
+    assert read_all is not None  # noqa: S101 - only a wrongly declared class can fail this, not its input
 
     def read(fields: FieldReader, name: str) -> tuple[Any, ...]:
         if bounds is not None and not bounds.minimum <= len(fields.values(name)) <= bounds.maximum:
             raise fields.invalid_field(name, f"{bounds} items")
         return tuple(read_all(fields, name))
 
-    return FieldFormat(read, lambda items: [each.write(item) for item in items])
+    return FieldFormat(read, lambda items: [item_format.write(item) for item in items])
 
 
-def _set_format(each: FieldFormat, bounds: Bounds | None) -> FieldFormat:
-    listed = _list_format(each, bounds)
+def _set_format(item_format: FieldFormat, bounds: Bounds | None) -> FieldFormat:
+    listed = _list_format(item_format, bounds)
 
     def read(fields: FieldReader, name: str) -> frozenset[Any]:
         items = listed.read(fields, name)
-        if any(one >= other for one, other in pairwise(items)):  # a set has one spelling
+        if any(one >= other for one, other in pairwise(items)):  # Sorting gives a set exactly one encoding.
             raise fields.invalid_field(name, "each item once, in ascending order")
         return frozenset(items)
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The one spelling of each instant, digest and name (docs/specification.md, Values).
+"""Validates timestamps, digests, names, and other values (see "Values" in docs/specification.md).
 
-None depends on a version of Unicode, so verifiers of any age and language agree.
+Each value has exactly one valid representation. No check depends on the Unicode version, so verifiers agree
+regardless of their age and programming language. The ``check_`` functions return their argument if it is
+valid, and raise ``FormatError`` otherwise.
 """
 
 import hashlib
@@ -25,6 +27,7 @@ MAX_PATH_BYTES: Final = 512
 
 
 def digest_of(data: bytes) -> str:
+    """Return the SHA-256 digest of the data, in the form ``sha256:<hex>``."""
     return "sha256:" + hashlib.sha256(data).hexdigest()
 
 
@@ -33,31 +36,31 @@ def check_digest(text: str) -> str:
 
 
 def read_hash(text: str) -> bytes:
-    return bytes.fromhex(_check_pattern(_HASH, text, "64 lower-case hexadecimal digits"))
+    return bytes.fromhex(_check_pattern(_HASH, text, "64 lowercase hexadecimal digits"))
 
 
 def check_name(text: str) -> str:
-    """Return the name of a signer, role, check, product, scheme or organization, if it is valid."""
-    return _check_pattern(_NAME, text, "a name of a-z 0-9 . _ - (1 to 64, letters or digits at both ends)")
+    """Validate the name of a signer, role, check, product, scheme, or organization."""
+    expected = "a name of 1 to 64 characters (a-z 0-9 . _ -) that starts and ends with a letter or digit"
+    return _check_pattern(_NAME, text, expected)
 
 
 def check_log_origin(text: str) -> str:
-    """Return a log's origin, which is also its key's name (C2SP signed-note), if it is valid."""
-    return _check_pattern(
-        _ORIGIN, text, "an origin of A-Z a-z 0-9 . _ / : ~ - (1 to 128, a URL without scheme)"
-    )
+    """Validate a log's origin, which is also the name of the log's key in a C2SP signed note."""
+    expected = "an origin (a URL without a scheme) of 1 to 128 characters (A-Z a-z 0-9 . _ / : ~ -)"
+    return _check_pattern(_ORIGIN, text, expected)
 
 
 def check_version(text: str) -> str:
-    return _check_pattern(_VERSION, text, "a version of A-Z a-z 0-9 . _ + - (1 to 64)")
+    return _check_pattern(_VERSION, text, "a version of 1 to 64 characters (A-Z a-z 0-9 . _ + -)")
 
 
 def check_address(text: str) -> str:
-    return _check_pattern(_ADDRESS, text, "an address of 1 to 2,048 visible ASCII characters")
+    return _check_pattern(_ADDRESS, text, "a URL of 1 to 2,048 visible ASCII characters")
 
 
 def check_artifact_name(text: str) -> str:
-    """Return a path if it stays below its directory."""
+    """Validate an artifact's name, which must be a relative path that cannot escape its directory."""
     if (
         len(text.encode(errors="surrogatepass")) > MAX_PATH_BYTES
         or _NOT_IN_PATHS.search(text)
@@ -68,14 +71,15 @@ def check_artifact_name(text: str) -> str:
 
 
 def read_instant(text: str) -> datetime:
+    """Parse a timestamp, which must be in UTC with exactly three fractional digits."""
     with suppress(ValueError):
         if _INSTANT.fullmatch(text) and instant_text(at := datetime.fromisoformat(text)) == text:
             return at
-    raise FormatError(f"expected an instant such as 2026-11-20T14:07:00.000Z, got {quoted(text)}")
+    raise FormatError(f"expected a timestamp such as 2026-11-20T14:07:00.000Z, got {quoted(text)}")
 
 
 def truncate_to_milliseconds(at: datetime) -> datetime:
-    """Return the instant as it is written: in UTC, without microseconds."""
+    """Convert a time to UTC with millisecond precision, so that serializing it loses nothing."""
     return at.astimezone(UTC).replace(microsecond=at.microsecond // 1000 * 1000)
 
 

@@ -73,7 +73,7 @@ def test_published_checkpoints_open_with_the_published_key(
 
 def test_a_published_checkpoint_is_refused_with_another_size() -> None:
     size, root, lines = PUBLISHED[0]
-    with refuses(ProofError, "did not make"):
+    with refuses(ProofError, "signature of .* is invalid"):
         open_note(published(size + 1, root, lines), GO_NAME, [GO_KEY])
 
 
@@ -97,7 +97,7 @@ def test_a_checkpoint_of_another_log_is_refused_though_the_key_is_right() -> Non
 
 def test_a_checkpoint_that_another_key_signed_is_refused() -> None:
     note = sign_checkpoint(Checkpoint(ORIGIN, 7, ROOT), Ed25519PrivateKey(bytes(32)))
-    with refuses(ProofError, "no key of"):
+    with refuses(ProofError, "not signed by a known key of"):
         open_checkpoint(note, ORIGIN, [KEY.public])
 
 

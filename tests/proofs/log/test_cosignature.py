@@ -89,7 +89,7 @@ def test_a_published_cosignature_does_not_verify_once_anything_is_altered(place:
     }
     altered = PUBLISHED.replace(*spelt[place])
     assert altered != PUBLISHED
-    with refuses(ProofError, "remora.n621.de did not make"):
+    with refuses(ProofError, "the cosignature of remora.n621.de is invalid"):
         read_cosignatures(altered, [published_witness()])
 
 
@@ -167,7 +167,7 @@ def test_a_line_that_names_a_known_witness_must_hold_its_cosignature_of_this_che
 @pytest.mark.parametrize("seconds", [1 << 63, (1 << 64) - 1, 253402300800])
 def test_a_time_that_no_calendar_can_write_is_refused(seconds: int) -> None:
     signature = CAROL.sign(f"cosignature/v1\ntime {seconds}\n{CHECKPOINT.text}".encode())
-    with refuses(ProofError, "carol cosigned after the year 9999"):
+    with refuses(ProofError, "carol is dated after the year 9999"):
         read(line(NAME, cosigner_key_id(BY_CAROL) + seconds.to_bytes(8, "big") + signature))
 
 

@@ -21,7 +21,7 @@ from quorumseal.proofs.log.merkle import (
 from tests.conftest import DEEP
 from tests.proofs.error_assertions import refuses
 
-NOT_INCLUDED = "the log has this entry"
+NOT_INCLUDED = "the log contains this entry"
 LARGEST = 64
 ENTRIES = [b"entry %d" % index for index in range(LARGEST)]
 LEAVES = [leaf_hash(entry) for entry in ENTRIES]
@@ -95,7 +95,7 @@ def test_appending_gives_every_complete_node_once_and_the_leaf_first() -> None:
 def test_extending_in_batches_is_appending_one_by_one(batches: list[int]) -> None:
     batched, one_by_one = Frontier(), Frontier()
     for count in batches:
-        leaves = [leaf_hash(bytes([batched.size % 251, each])) for each in range(count)]
+        leaves = [leaf_hash(bytes([batched.size % 251, number])) for number in range(count)]
         batched, nodes = batched.extend(leaves)
         alone: list[Node] = []
         for leaf in leaves:
@@ -171,7 +171,7 @@ def spoilt(proof: list[bytes], bits: range) -> list[list[bytes]]:
         every += [proof[:at] + new + proof[at + 1 :] for new in replacements]
     every += [[*proof[:at], proof[at + 1], proof[at], *proof[at + 2 :]] for at in range(len(proof) - 1)]
     every += [[*proof, LEAVES[0]], [LEAVES[0], *proof], proof[::-1] if len(proof) > 1 else [b""]]
-    return [each for each in every if each != proof]
+    return [candidate for candidate in every if candidate != proof]
 
 
 def test_no_spoilt_inclusion_proof_verifies() -> None:

@@ -16,8 +16,8 @@ from quorumseal.proofs.log.merkle import (
 
 # the eight entries of the reference tree, and all complete subtrees over them, level by level
 ENTRIES = [
-    bytes.fromhex(each)
-    for each in (
+    bytes.fromhex(text)
+    for text in (
         "",
         "00",
         "10",
@@ -29,7 +29,7 @@ ENTRIES = [
     )
 ]
 NODES = [
-    [bytes.fromhex(each) for each in level.split()]
+    [bytes.fromhex(text) for text in level.split()]
     for level in (
         """
         6e340b9cffb37a989ca544e6bb780a2c78901d3fb33738768511a30617afa01d
@@ -55,8 +55,8 @@ NODES = [
     )
 ]
 ROOTS = [
-    bytes.fromhex(each)
-    for each in (
+    bytes.fromhex(text)
+    for text in (
         "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
         "6e340b9cffb37a989ca544e6bb780a2c78901d3fb33738768511a30617afa01d",
         "fac54203e7cc696cf0dfcb42c92a1d9dbaf70ad9e621f4bd8d98662f00e3c125",
@@ -83,7 +83,7 @@ def stored(level: int, index: int) -> bytes:
 
 
 def spelt_out(starts: list[str]) -> list[bytes]:
-    known = {each.hex()[:8]: each for level in NODES for each in level}
+    known = {node.hex()[:8]: node for level in NODES for node in level}
     return [known[start] for start in starts]
 
 

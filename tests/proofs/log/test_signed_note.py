@@ -63,9 +63,9 @@ def test_published_notes_open_with_their_published_keys(vkey: str, note: str, te
 
 def test_published_notes_do_not_open_with_each_others_keys() -> None:
     name, key = configured(SPEC_KEY)
-    with refuses(ProofError, "no key of"):
+    with refuses(ProofError, "not signed by a known key of"):
         open_note(GO_NOTE.encode(), name, [key])
-    with refuses(ProofError, "no key of"):
+    with refuses(ProofError, "not signed by a known key of"):
         open_note(GO_NOTE.encode(), "PeterNeumann", [key])
 
 
@@ -83,24 +83,24 @@ def test_a_wrong_signature_of_a_known_key_refuses_the_note_beside_a_right_one() 
     wrong = line(NAME, note_key_id(NAME, OTHER.public) + KEY.sign(TEXT.encode()))
     note = f"{TEXT}\n{signed(TEXT)}{wrong}"
     assert open_note(note.encode(), NAME, [KEY.public]) == TEXT
-    with refuses(ProofError, "did not make"):
+    with refuses(ProofError, "signature of .* is invalid"):
         open_note(note.encode(), NAME, [KEY.public, OTHER.public])
 
 
 @pytest.mark.parametrize("size", [1, 63, 65, 128])
 def test_a_signature_of_another_length_refuses_the_note(size: int) -> None:
     note = f"{TEXT}\n{line(NAME, note_key_id(NAME, KEY.public) + bytes(size))}"
-    with refuses(ProofError, "did not make"):
+    with refuses(ProofError, "signature of .* is invalid"):
         open_note(note.encode(), NAME, [KEY.public])
 
 
 def test_the_same_key_under_another_name_is_another_signer() -> None:
-    with refuses(ProofError, "no key of"):
+    with refuses(ProofError, "not signed by a known key of"):
         open_note(sign_note(TEXT, KEY, "other.example"), NAME, [KEY.public])
 
 
 def test_no_keys_open_no_note() -> None:
-    with refuses(ProofError, "no key of"):
+    with refuses(ProofError, "not signed by a known key of"):
         open_note(sign_note(TEXT, KEY, NAME), NAME, [])
 
 

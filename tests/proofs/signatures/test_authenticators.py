@@ -120,20 +120,20 @@ def test_no_byte_of_a_signature_can_be_changed() -> None:
     + [(Scheme.ECDSA_P256, "ssh:")],
 )
 def test_what_a_key_signs_for_has_one_spelling(scheme: Scheme, application: str) -> None:
-    with refuses(InvalidKeyError, "signs for"):
+    with refuses(InvalidKeyError, "application|origin"):
         PublicKey.from_raw(scheme, P256.public.raw, application)
 
 
 def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
     blob = FakeSecurityKey(bare=ED25519).public.ssh_blob
     for other in (blob[:-1], blob + b"\0", blob[:-1] + b"\xff"):
-        with refuses(InvalidKeyError, "not as OpenSSH writes it"):
+        with refuses(InvalidKeyError, "not in OpenSSH's format"):
             PublicKey.from_ssh(other)
 
 
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
 @pytest.mark.parametrize(
-    "vector", [each for each in VECTORS if "error" not in each], ids=lambda each: each["name"]
+    "vector", [vector for vector in VECTORS if "error" not in vector], ids=lambda vector: vector["name"]
 )
 def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Path) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])

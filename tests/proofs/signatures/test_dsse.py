@@ -127,7 +127,7 @@ REFUSED: dict[str, tuple[Change, str]] = {
     ),
     "a parameter": (lambda e: e.update(payloadType=PAYLOAD_TYPE + ";v=1"), "expected the payloadType"),
     "no payload": (lambda e: e.pop("payload"), "payload is missing"),
-    "a payload as object": (lambda e: e.update(payload={}), "payload: expected a text"),
+    "a payload as object": (lambda e: e.update(payload={}), "payload: expected a string"),
     "no signatures": (lambda e: e.pop("signatures"), "signatures is missing"),
     "nobody signed": (lambda e: e.update(signatures=[]), "1 to 64 items"),
     "65 signatures": (lambda e: e.update(signatures=signatures(65)), "1 to 64 items"),

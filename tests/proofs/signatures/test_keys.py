@@ -37,7 +37,7 @@ def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
     if label is kind:
         assert PublicKey(label, spki) == KEYS[kind].public
         return
-    with refuses(InvalidKeyError, f"SubjectPublicKeyInfo of the scheme {label}"):
+    with refuses(InvalidKeyError, f"SubjectPublicKeyInfo for the scheme {label}"):
         PublicKey(label, spki)
 
 
@@ -163,9 +163,9 @@ def test_pem_in_another_spelling_is_refused(pem: bytes | str) -> None:
 
 
 def test_a_key_of_a_kind_that_is_not_accepted_says_which_are() -> None:
-    with refuses(InvalidKeyError, "neither of Ed25519 nor of P-256"):
+    with refuses(InvalidKeyError, "neither an Ed25519 key nor a P-256 key"):
         PublicKey.from_pem(PEM.replace("MCow", "MCox"))
-    with refuses(InvalidKeyError, "neither of Ed25519 nor of P-256"):
+    with refuses(InvalidKeyError, "neither an Ed25519 key nor a P-256 key"):
         PublicKey.from_ssh(b"\0\0\0\x07ssh-rsa")
 
 

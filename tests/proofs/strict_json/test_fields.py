@@ -48,8 +48,8 @@ def test_every_field_is_read_by_its_type() -> None:
 Reader = Callable[[FieldReader], object]
 
 REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
-    ("number for text", {"name": 7}, lambda f: f.text("name"), "name: expected a text, got 7"),
-    ("null for text", {"name": None}, lambda f: f.text("name"), "name: expected a text, got null"),
+    ("number for text", {"name": 7}, lambda f: f.text("name"), "name: expected a string, got 7"),
+    ("null for text", {"name": None}, lambda f: f.text("name"), "name: expected a string, got null"),
     ("text for number", {"size": "3"}, lambda f: f.integer("size"), "size: expected an integer, got '3'"),
     ("true for number", {"size": True}, lambda f: f.integer("size"), "size: expected an integer, got true"),
     ("negative", {"size": -1}, lambda f: f.integer("size"), "size: expected an integer, 0 or more, got -1"),
@@ -80,7 +80,12 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
     ),
     ("object for list", {"roles": {}}, lambda f: f.texts("roles"), "roles: expected a list, got an object"),
     ("text for list", {"roles": "ab"}, lambda f: f.texts("roles"), "roles: expected a list, got 'ab'"),
-    ("number in texts", {"roles": ["a", 1]}, lambda f: f.texts("roles"), "roles[1]: expected a text, got 1"),
+    (
+        "number in texts",
+        {"roles": ["a", 1]},
+        lambda f: f.texts("roles"),
+        "roles[1]: expected a string, got 1",
+    ),
     (
         "text in objects",
         {"subjects": [{}, "x"]},
@@ -91,7 +96,7 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
         "a fault deep inside",
         {"subjects": [{"digest": {"sha256": 1}}]},
         lambda f: f.objects("subjects")[0].object("digest").text("sha256"),
-        "subjects[0].digest.sha256: expected a text, got 1",
+        "subjects[0].digest.sha256: expected a string, got 1",
     ),
     (
         "outside a closed set",
@@ -109,7 +114,7 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
         "controls in a name",
         {"a\x1b b": 1},
         lambda f: f.text("a\x1b b"),
-        "['a\\x1b b']: expected a text, got 1",
+        "['a\\x1b b']: expected a string, got 1",
     ),
 ]
 

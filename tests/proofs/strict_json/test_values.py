@@ -48,7 +48,7 @@ def test_an_instant_elsewhere_is_written_in_utc() -> None:
     ],
 )
 def test_other_spellings_of_an_instant_are_refused(text: str) -> None:
-    with refuses(FormatError, "expected an instant"):
+    with refuses(FormatError, "expected a timestamp"):
         values.read_instant(text)
 
 

@@ -52,7 +52,7 @@ CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
     "value", [row[1] for row in CANNOT_BE_WRITTEN], ids=[row[0] for row in CANNOT_BE_WRITTEN]
 )
 def test_a_value_that_could_not_be_read_back_is_a_mistake_of_the_caller(value: object) -> None:
-    with pytest.raises(ValueError, match="cannot carry"):
+    with pytest.raises(ValueError, match="cannot represent"):
         write_json(cast("JsonValue", value))
 
 
