@@ -69,17 +69,17 @@ _Document = TypeVar("_Document", bound=Document)
 _Predicate = TypeVar("_Predicate", bound=Predicate)
 
 
-def read_file(data: bytes, kind: type[_Document], *, any_spelling: bool = False) -> _Document:
+def read_file(data: bytes, kind: type[_Document], *, allow_noncanonical: bool = False) -> _Document:
     """Parse a file of the given type. This does not verify any signatures in the file.
 
-    The file must be in canonical JSON unless ``any_spelling`` is true.
+    The file must be in canonical JSON unless ``allow_noncanonical`` is true.
 
     Raises:
         QuorumsealError: ``format.unknown`` for another type, or ``format.malformed`` for invalid content.
     """
     value = read_json(data, max_bytes=MAX_DOCUMENT_BYTES)
     require(_find_type_field(value, "_type") == kind.TYPE, "format.unknown")
-    if not any_spelling:
+    if not allow_noncanonical:
         check_spelling(value, data)
     fields = FieldReader(value)
     fields.text("_type")

@@ -16,7 +16,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
 
 DAYS: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
-MAX_SPAN_DAYS: Final = 366
+MAX_DURATION_DAYS: Final = 366
 
 _SECONDS: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 _DURATION: Final = re.compile(r"(0|[1-9][0-9]{0,7})([dhms])|([1-9][0-9]{0,3})b([dh])")
@@ -41,7 +41,7 @@ def read_span(text: str) -> timedelta | BusinessDuration:
     if match[3]:
         return BusinessDuration(count=int(match[3]), in_days=match[4] == "d")
     span = timedelta(seconds=int(match[1]) * _SECONDS[match[2]])
-    if span > timedelta(days=MAX_SPAN_DAYS):
+    if span > timedelta(days=MAX_DURATION_DAYS):
         raise FormatError(f"the duration {quoted(text)} is more than a year")
     return span
 
@@ -114,7 +114,7 @@ def shifts(calendar: BusinessCalendar, zone: tzinfo, first: date) -> Iterator[tu
     Raises:
         QuorumsealError: ``request.working_time``, if the caller iterates more than a year ahead.
     """
-    for offset in range(MAX_SPAN_DAYS):
+    for offset in range(MAX_DURATION_DAYS):
         day = first + timedelta(days=offset)
         if DAYS[day.weekday()] in calendar.days and day.isoformat() not in calendar.holidays:
             yield _to_utc(day, calendar.starts, zone), _to_utc(day, calendar.ends, zone)

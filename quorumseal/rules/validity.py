@@ -20,7 +20,7 @@ from quorumseal.kernel.trust import TrustFile
 from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.outcomes import is_listed, lies_within
+from quorumseal.rules.outcomes import is_covered_by_head, is_listed
 from quorumseal.rules.state import LogState, revocations_of
 
 
@@ -101,7 +101,9 @@ def find_void_keys(
     if not is_listed(ceremony_state, state.inherited):
         return frozenset()
     return frozenset(
-        key.id for key in revoked if not lies_within(ceremony_state, key.good_until, state.inherited, history)
+        key.id
+        for key in revoked
+        if not is_covered_by_head(ceremony_state, key.good_until, state.inherited, history)
     )
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The entries of a ceremony from one line: ``alice, dan as release, carol unchecked, bob rejects``.
+"""Builds a ceremony from a description like ``alice, dan as release, carol unchecked, bob rejects``.
 
-Unless it says otherwise, a decision names every role, and an approval states the check ``scan``.
+By default, a decision names every role, and an approval reports that the check ``scan`` passed.
 """
 
 import re
@@ -38,7 +38,7 @@ def entries_of(
     at: datetime = START,
     **changes: Any,
 ) -> tuple[Entry, ...]:
-    """Return a request with these changes, the decisions, and a commit; nothing is judged."""
+    """Return the entries of a request with these changes, its decisions, and a commit, unvalidated."""
     asked = request(by, under, at, action, **changes)
     body = sign(asked, by).to_json()
     entries = [Entry(type=EntryType.STATEMENT, at=at, policy=under.digest, ceremony=asked.digest, body=body)]

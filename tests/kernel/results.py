@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the kernel answers, as a value that a table can expect.
+"""Helpers that turn the kernel's results and errors into values that a test table can compare.
 
-The tests of this directory take no fixtures, since ``scripts/mutate`` calls them without pytest.
+The tests in this directory take no fixtures, because ``scripts/mutate`` calls them without pytest.
 """
 
 from collections.abc import Callable
@@ -16,10 +16,10 @@ from quorumseal.proofs.strict_json.objects import JsonObject
 
 OK, MALFORMED = "accepted", "format.malformed"
 TICK: Final = timedelta(milliseconds=1)
-"""The least by which two instants differ."""
+"""The smallest difference between two timestamps."""
 SKEW: Final = timedelta(minutes=5)
 FOREIGN: Final = "sha256:" + "f" * 64
-"""The digest of nothing that the tests know."""
+"""A digest that does not match any document in the tests."""
 
 _Arguments = ParamSpec("_Arguments")
 _Object = TypeVar("_Object", bound=JsonObject)
@@ -42,5 +42,5 @@ def error_of(
 
 
 def reread(draft: _Object) -> _Object:
-    """Writing checks nothing, so this is how a draft is judged."""
+    """Serialize a draft and parse it again. Only parsing runs the validation."""
     return type(draft).read(FieldReader(draft.to_json()))

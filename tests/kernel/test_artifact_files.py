@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A: which artifact each of a consumer's files is.  The content of an artifact here is its name."""
+"""Tests for matching files to artifacts (A). Each artifact's content here is its own name."""
 
 import hashlib
 from typing import Final

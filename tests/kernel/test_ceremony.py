@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""C1, and what C6 says of one statement: a ceremony holds only genuine statements about its request."""
+"""Tests that a ceremony contains only authentic statements about its own request (C1, C6)."""
 
 from typing import Any, Final
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A commit ends a ceremony for which all of C holds, and adds its outcome."""
+"""Tests that a commit is valid only for an approved ceremony, and adds the right outcome."""
 
 from datetime import timedelta
 from typing import Any, Final

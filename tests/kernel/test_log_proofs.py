@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""L: whether an entry is witnessed, and when."""
+"""Tests for whether and when an entry was witnessed (L)."""
 
 from typing import Any, Final
 
@@ -19,7 +19,7 @@ LOG: Final = FIRST.policy.log
 
 
 def cosigned(looks: dict[int, str]) -> tuple[Entry, tuple[InclusionProof, ...]]:
-    """Return an entry, and one proof for each minute after it in which these witnesses cosigned."""
+    """Return an entry and its proofs. ``looks`` maps minutes after the entry to who cosigned then."""
     written = UncheckedLog(FIRST, START)
     entry = written.write("note", START)
     for minute, laptops in looks.items():

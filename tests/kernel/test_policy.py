@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""P3 and P4: what a root and a policy may say."""
+"""Tests for the validation of roots and policies (P3, P4)."""
 
 from datetime import timedelta
 from typing import Any, Final

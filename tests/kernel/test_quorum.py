@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Seating, against trying every way to seat."""
+"""Tests that compare the assignment of signers to seats with a brute-force search."""
 
 from collections import Counter
 from collections.abc import Mapping, Set
@@ -15,7 +15,7 @@ from tests.kernel.results import MALFORMED, OK, answer, reread
 
 
 def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:
-    """Each letter is a seat: leave the first empty, or give it to anybody who can take it."""
+    """Return the most seats that can be filled, by brute force. Each letter of ``seats`` is a role."""
     if not seats:
         return 0
     able = (name for name, roles in roles_of.items() if seats[0] in roles)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""P1 and P2: from a pinned root to a policy."""
+"""Tests for the chain of signatures from a pinned root to a policy (P1, P2)."""
 
 from typing import Final
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which listed key has signed, and which roles its signer then holds."""
+"""Tests for finding the listed key that signed an envelope, and its signer's roles."""
 
 import hashlib
 from typing import Any, Final

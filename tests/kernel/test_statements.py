@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a request may say, whatever the policy."""
+"""Tests for the checks on a request that do not depend on the policy."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""C2 to C7: who may ask, who counts, who sits where, and who is awaited."""
+"""Tests for who may request, whose approvals count in which roles, and who is awaited (C2 to C7)."""
 
 from itertools import permutations
 from typing import Any, Final
@@ -20,7 +20,7 @@ FOR_RITA: Final[dict[str, Any]] = {"by": "ci", "on_behalf_of": "rita"}
 
 
 def ruled(*quorum: Any, action: str = "release", **changes: Any) -> Policy:
-    """Only managers ask, so the machine ``scanner`` may approve; ``kim`` has no key."""
+    """Return a policy in which only managers request, so ``scanner`` may approve. ``kim`` has no key."""
     added = signer("scanner", "security", machine=True), replace(signer("kim", "engineering"), keys=())
     only = rule(action, quorum, "managers", **changes)
     return policy_with(signers=FIRST.signers_with(*added), rules=(only,))

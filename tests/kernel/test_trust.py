@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The trust file, which people write by hand."""
+"""Tests for parsing the trust file, which people write by hand."""
 
 import json
 from typing import Any, Final

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""W: what a witness accepts as the next entry."""
+"""Tests for what a witness accepts as the next log entry (W1 to W5)."""
 
 from collections.abc import Iterable
 from datetime import datetime, timedelta
@@ -49,7 +49,7 @@ def heirs_ledger() -> WitnessState:
 
 
 def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) -> str:
-    """Whether a step is refused or not, the ledger that it started from stays as it was."""
+    """Return the result of appending an entry, and check that the original state is unchanged."""
     before = replace(witness_state, open={**witness_state.open}, opened={**witness_state.opened})
     code = answer(append, witness_state, entry, at=at)
     assert witness_state == before

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The proofs have four codes, so their tests tell faults apart by the detail."""
+"""Assertions on an error's detail text, which tells apart failures that share an error code."""
 
 import re
 
@@ -9,7 +9,7 @@ from quorumseal.errors import QuorumsealError
 
 
 def refuses(kind: type[QuorumsealError], detail: str) -> pytest.RaisesExc[QuorumsealError]:
-    """Expect an error of this kind, in whose detail the pattern is found."""
+    """Expect an error of this type whose detail matches the regular expression."""
 
     def has_detail(error: QuorumsealError) -> bool:
         return re.search(detail, str(error.facts["detail"])) is not None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator answers.  Each error must leave its log alone, and an agent must have foreseen it."""
+"""Helpers that submit statements, and check that errors are predictable and leave the log unchanged."""
 
 from collections.abc import Callable
 from typing import Any, ParamSpec
@@ -63,12 +63,12 @@ def org_with(**settings: Any) -> InMemoryOrg:
 
 
 def org_releasing(**changes: Any) -> InMemoryOrg:
-    """Return one with another rule for releases."""
+    """Return an organization whose rule for releases has the given changes."""
     return InMemoryOrg(rules=(replace(POLICY.rules[0], **changes), *POLICY.rules[1:]))
 
 
 def verdict(org: InMemoryOrg, asked: Request) -> str:
-    """Return what ``verify`` says of a release, with the newest status."""
+    """Return the result of ``verify`` for a release, given the newest status."""
     files = tuple(
         ArtifactFile(path=subject.name, sha256=subject.digest.sha256) for subject in asked.artifacts
     )

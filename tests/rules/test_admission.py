@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which requests and decisions are taken."""
+"""Tests for which requests and decisions the coordinator accepts."""
 
 from typing import Any
 

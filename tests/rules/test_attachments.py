@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a statement names, and what may come with it."""
+"""Tests for which attachments a statement refers to, and which may be submitted with it."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Spans, and working time."""
+"""Tests for durations and business hours."""
 
 from datetime import UTC, datetime
 from typing import Any

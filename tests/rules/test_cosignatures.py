@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which cosignatures are logged, and that all which count make a bundle and a status that verify."""
+"""Tests for which cosignatures are logged, and that the resulting bundles and statuses verify."""
 
 from collections.abc import Callable
 from typing import Any

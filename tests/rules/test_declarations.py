@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Extensions, reminders and reports."""
+"""Tests for deadline extensions, reminders, and break-glass reports."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The names of a request's files."""
+"""Tests for the restrictions on file names in a request."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which artifacts are images."""
+"""Tests for separating a request's container images from its files."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whose word blocks which keys."""
+"""Tests for whose votes are needed to block which keys."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""When somebody who has only a passkey is asked, and where."""
+"""Tests for when a signer who has only a passkey is notified, and for the link that they get."""
 
 import pytest
 

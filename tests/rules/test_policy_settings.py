@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a policy's settings say of sources, jobs and accounts."""
+"""Tests for the policy settings about source repositories, CI jobs, and CI accounts."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Enrollments, and what makes a proposal the next policy."""
+"""Tests for enrollments, and for the conditions under which a proposal becomes the next policy."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People who act at random, and what holds after each of their acts."""
+"""Runs random sequences of actions, and checks the invariants after each action."""
 
 from collections.abc import Callable
 from random import Random

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Folding a log, also one that a hostile coordinator wrote."""
+"""Tests for replaying a log, including logs that a hostile coordinator wrote."""
 
 import json
 from pathlib import Path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a step writes, beyond what the rules demand."""
+"""Tests for the entries that the coordinator's state machine appends."""
 
 from collections.abc import Sequence
 from datetime import timedelta

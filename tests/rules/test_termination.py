@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How ceremonies end, and who is awaited until then."""
+"""Tests for how ceremonies end, and for who is expected to decide until then."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a release stands, held against the verifier."""
+"""Tests that the validity of a release, as derived from the log, agrees with the verifier."""
 
 import pytest
 
@@ -33,7 +33,7 @@ def condition(org: InMemoryOrg, asked: Request) -> Validity:
 
 
 def revoke_key(org: InMemoryOrg, label: str, good_until: str) -> None:
-    """Replace dan's, rita's or alice's agent's key, and revoke it."""
+    """Replace and revoke the signing key of dan or rita, or the agent key of alice."""
     signers = tuple(
         signer(f"{label}/2", " ".join(member.roles)) if member.name == label else member
         for member in POLICY.signers

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One version has one set of bytes; break-glass and holds are few."""
+"""Tests that a version always has the same files, and that break-glass releases and holds are limited."""
 
 import pytest
 
@@ -98,7 +98,7 @@ def test_a_request_that_lifts_a_hold_outlives_it() -> None:
 
 
 def test_after_a_loss_a_release_whose_entries_are_gone_is_revoked_by_its_version_alone() -> None:
-    """With a thousand invented hashes in each, 95 revocations filled the status file for good."""
+    """Regression test: 95 revocations with 1,000 invented hashes each once filled the status file forever."""
     org = InMemoryOrg()
     org.change(log=witnessed_log(origin="log.acme.example/2"))
     assert asks(org, action="revoke") == "request.foreign_bytes"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checkpoints: a public log's open, ours are written in their form, and every malformation is refused."""
+"""Tests that checkpoints are compatible with public logs, and that malformed checkpoints are rejected."""
 
 from base64 import b64decode, b64encode
 
@@ -91,7 +91,7 @@ def test_the_empty_log_has_a_checkpoint() -> None:
 
 def test_a_checkpoint_of_another_log_is_refused_though_the_key_is_right() -> None:
     note = sign_note(Checkpoint("log.example/demos", 7, ROOT).text, KEY, ORIGIN)
-    with refuses(ProofError, "is of .*demos"):
+    with refuses(ProofError, "is for the log .*demos"):
         open_checkpoint(note, ORIGIN, [KEY.public])
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cosignatures: published ones verify, and nothing else counts as one."""
+"""Tests that published cosignatures verify, and that invalid cosignatures do not count."""
 
 from base64 import b64decode, b64encode
 from datetime import UTC, datetime, timedelta, timezone

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Frontier, proofs and verification against the RFC's recursive definitions, written naively."""
+"""Tests that compare the Merkle tree with a naive implementation of the RFC's recursive definitions."""
 
 from functools import cache
 from hashlib import sha256
@@ -65,7 +65,7 @@ def grown(size: int) -> Frontier:
 
 
 SPOILT = LARGEST if DEEP else 13
-"""Up to this size, everything that may be wrong with a proof is tried."""
+"""Every way to corrupt a proof is tried for trees up to this size."""
 EACH_BIT = 6 if DEEP else 3
 """Up to this size, each bit of a proof is flipped."""
 INCLUSIONS = [(index, size) for size in range(1, LARGEST + 1) for index in range(size)]
@@ -163,7 +163,7 @@ def flipped(value: bytes, bit: int) -> bytes:
 
 
 def spoilt(proof: list[bytes], bits: range) -> list[list[bytes]]:
-    """List the proof with one bit flipped, a hash cut, grown, left out, repeated, exchanged or added."""
+    """Return the proof with a bit flipped, or a hash resized, removed, repeated, swapped, or added."""
     every: list[list[bytes]] = []
     for at, value in enumerate(proof):
         replacements = [[flipped(value, bit)] for bit in bits]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What others published: the reference tree of Certificate Transparency and the example of RFC 9162."""
+"""Tests with published vectors: Certificate Transparency's reference tree and the example in RFC 9162."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signed notes: published ones open, and every other spelling is refused."""
+"""Tests that published signed notes verify, and that noncanonical encodings are rejected."""
 
 from base64 import b64decode, b64encode
 

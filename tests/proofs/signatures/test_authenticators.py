@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Security keys and passkeys: a signature counts if its owner touched the key, for this message and page."""
+"""Tests that a security key or passkey signature requires a touch, and is bound to its message and page."""
 
 import json
 import shutil
@@ -27,7 +27,7 @@ from tests.harness.keys import secret
 from tests.proofs.error_assertions import refuses
 
 VECTORS = json.loads(Path(__file__).with_name("authenticator_vectors.json").read_text())
-"""Signatures of OpenSSH's software authenticator, and of Chromium's."""
+"""Signatures that were made by the software authenticators of OpenSSH and Chromium."""
 ED25519, P256 = secret("alice"), secret("alice/p256")
 PASSKEY = FakePasskey(bare=P256)
 

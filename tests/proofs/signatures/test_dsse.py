@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An envelope has one spelling, and a signature is tried only with the key that it names."""
+"""Tests that an envelope has one valid encoding, and that a signature is tried only with the key it names."""
 
 import base64
 from collections.abc import Callable

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ed25519 is strict: points of small order, second spellings, points outside the group and S ≥ L are refused.
+"""Tests that Ed25519 rejects S ≥ L, and points that are small-order, noncanonical, or outside the subgroup.
 
-The group arithmetic below is written out from RFC 8032, section 5.1, and shares nothing with the product.
+The group arithmetic below follows RFC 8032, section 5.1, and shares no code with the product.
 """
 
 import hashlib
@@ -44,7 +44,7 @@ def encode(point: Point) -> bytes:
 
 
 def decode(data: bytes) -> Point | None:
-    """The point of any spelling, as a careless reader would take it, or None off the curve."""
+    """Decode a point leniently, accepting noncanonical encodings. Return None if it is not on the curve."""
     number = int.from_bytes(data, "little")
     y, sign = number % 2**255 % P, number >> 255
     square = (y * y - 1) * pow(D * y * y + 1, -1, P) % P
@@ -145,7 +145,7 @@ def assert_refused(detail: str, signature: bytes, message: bytes = MESSAGE) -> N
 
 
 def with_nonce(r_point: bytes, r: int) -> bytes:
-    """A signature of MESSAGE by whoever has the private key and picks R as they like."""
+    """Return a signature of MESSAGE by a signer who has the private key and chooses R freely."""
     s = (r + hashed(r_point, KEY.public.raw, MESSAGE) * secret_scalar(KEY.seed)) % L
     return r_point + s.to_bytes(32, "little")
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A key is its scheme and its SubjectPublicKeyInfo in one spelling; no signature says its own scheme."""
+"""Tests that a key has one valid encoding, and that a signature cannot choose its own scheme."""
 
 import copy
 import hashlib

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""openssl and pycryptodome, which the product does not sign or verify with, agree with it."""
+"""Tests that our signatures interoperate with two independent implementations, openssl and pycryptodome."""
 
 import shutil
 import subprocess

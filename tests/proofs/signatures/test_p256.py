@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""ECDSA P-256: one DER spelling of a signature, numbers in range, keys on the curve and uncompressed."""
+"""Tests that ECDSA P-256 requires strict DER, numbers in range, and uncompressed keys on the curve."""
 
 import pytest
 from hypothesis import given

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a Sigstore bundle holds.  ``tests/test_cosign.py`` gives such bundles to cosign."""
+"""Tests for the content of a Sigstore bundle. ``tests/test_cosign.py`` checks such bundles with cosign."""
 
 import json
 

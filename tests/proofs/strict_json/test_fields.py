@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every error names the path, what was expected and what came; what nobody asked for refuses the whole."""
+"""Tests that field errors state the path and the expected and actual values, and that unknown fields fail."""
 
 from collections.abc import Callable
 from enum import StrEnum

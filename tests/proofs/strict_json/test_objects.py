@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A class of values says how it is written; nothing that it would not write is read."""
+"""Tests that a ``JsonObject`` class accepts only the JSON that it could have written itself."""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -126,8 +126,8 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
         ("extra", [], "box.extra: expected an object"),
         ("extra", None, "box.extra: expected an object, got null"),
         ("notes", ["a"] * 3, "box.notes: expected 0 to 2 items"),
-        ("hashes", ["00"], "box.hashes: expected 64 lower-case"),
-        ("seal", "A" * 64, "box.seal: expected 64 lower-case"),
+        ("hashes", ["00"], "box.hashes: expected 64 lowercase"),
+        ("seal", "A" * 64, "box.seal: expected 64 lowercase"),
         ("shelf", "A", "box.shelf: expected a name"),
         ("inside", [{"shelf": "a", "row": "1"}], "box.inside[0].row: expected an int"),
         ("lid", None, "box.lid: expected an object, got null"),

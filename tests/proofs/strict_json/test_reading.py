@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One row per malformation: each document is refused for its own reason, and its sound neighbor is read."""
+"""Tests that each kind of malformed JSON gets its own error, and that similar valid JSON is accepted."""
 
 import json
 import sys

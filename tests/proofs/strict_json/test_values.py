@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One spelling for each instant, digest and name; everything else is refused."""
+"""Tests that each timestamp, digest, and name has exactly one valid representation."""
 
 from datetime import UTC, datetime, timedelta, timezone
 
@@ -111,7 +111,7 @@ def test_an_address_is_visible_ascii(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "a b", "a\n", "a\x7f", "å", "a" * 2049])
 def test_malformed_addresses_are_refused(text: str) -> None:
-    with refuses(FormatError, "expected an address"):
+    with refuses(FormatError, "expected a URL"):
         values.check_address(text)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is written is canonical (RFC 8785) and can be read back."""
+"""Tests that serialized JSON is canonical (RFC 8785) and can be parsed again."""
 
 from typing import cast
 
