@@ -84,7 +84,11 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
             '[sources]\nwidget = "https://github.com/a/b"\n[settings]',
             "the source of widget must look like",
         ),
-        ("[settings]", '[sources]\nwidget = "github.com/a/b.git"\n[settings]', "the source of widget must look like"),
+        (
+            "[settings]",
+            '[sources]\nwidget = "github.com/a/b.git"\n[settings]',
+            "the source of widget must look like",
+        ),
         ("[settings]", '[sources]\nother = "github.com/a/b"\n[settings]', "[sources] names other"),
         ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
         ("[calendar]", '[calendar]\nzone = "Mars/Olympus"', "there is no time zone Mars/Olympus"),
