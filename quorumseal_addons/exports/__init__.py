@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files by which other people's tools demand what the policy does.
+"""Exports policies and approvals, so that third-party tools can enforce a quorum or a release key.
 
-``export policy`` makes a ``demand`` of the policy, and writes it for ``cosign``, ``kyverno``, ``openshift``
-or ``podman``.  ``export approvals`` and the coordinator's ``service`` write the ``approval_files`` that those
-tools read.
+For ``quorumseal export policy``, ``requirements`` reduces the organization's policy to the signatures that a
+tool must require. The modules ``cosign``, ``kyverno``, ``openshift``, and ``podman`` then write those
+requirements in the format of each tool. These tools check less than ``quorumseal verify`` does. For example,
+they do not learn about revocations.
+
+To verify a quorum, a tool needs each approval as a separate signature. ``approval_files`` builds those files,
+both for ``quorumseal export approvals`` and for the coordinator's ``service``, which publishes them.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each approval as the files that cosign, openssl and ssh-keygen read."""
+"""Converts approvals to the files that cosign, openssl, and ssh-keygen can verify."""
 
 from collections.abc import Iterable
 
@@ -9,6 +9,10 @@ from quorumseal_addons.images.approvals import SignedApproval
 
 
 def files_for_cosign(approvals: Iterable[SignedApproval]) -> dict[str, bytes]:
+    """Return a Sigstore bundle and a public key for each approval, by file name.
+
+    Approvals that were signed with a security key or passkey are omitted, because cosign cannot verify them.
+    """
     return {
         f"{approval.signer}.{suffix}": data
         for approval in approvals
@@ -18,7 +22,11 @@ def files_for_cosign(approvals: Iterable[SignedApproval]) -> dict[str, bytes]:
 
 
 def bare_files(approval: SignedApproval) -> dict[str, bytes]:
-    """Return the signed bytes and their signature.  Only ssh-keygen reads that of an authenticator."""
+    """Return an approval's signed bytes and detached signature, by file name.
+
+    A signature from a security key or passkey is written in OpenSSH's format, with an allowed signers file,
+    because only ssh-keygen can verify such a signature.
+    """
     name, key, envelope = approval.signer, approval.key, approval.envelope
     signature = next(signature.sig for signature in envelope.signatures if signature.keyid == key.id)
     files = {f"{name}.signed": pre_authentication_encoding(PAYLOAD_TYPE, envelope.payload)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A shell script that calls cosign and demands the quorum, or its release key."""
+"""Generates a shell script that uses cosign to require a quorum of approvals, or the release key."""
 
 from typing import Final
 
@@ -7,17 +7,18 @@ from quorumseal_addons.exports.requirements import SignatureRequirement, comment
 
 
 def write_cosign_script(requirement: SignatureRequirement) -> str:
-    """Return a shell script that asks cosign about each key, and counts people.
+    """Return a shell script that runs cosign once for each key and counts the distinct signers.
 
-    All of it is one group of commands, so a shell refuses a script that was cut off.
+    The whole script is one ``{ ... }`` group, so a truncated copy fails with a syntax error instead of
+    exiting successfully.
     """
     asked = "".join(
-        f"signed {name} <<'KEY'\n{key.to_pem().decode()}KEY\n"
+        f"check_signer {name} <<'KEY'\n{key.to_pem().decode()}KEY\n"
         for name, keys in requirement.keys.items()
         for key in keys
     )
     needs = "".join(
-        f"need {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in requirement.groups
+        f"require {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in requirement.groups
     )
     said = ",".join(f'"{name}":"{value}"' for name, value in requirement.signed_fields.items())
     return _SCRIPT.format(
@@ -37,73 +38,73 @@ _ENVELOPE: Final = (
     r'"signatures":\[{[^][{}]*}\]}'
     r'\(,"mediaType":"[^"\]*","verificationMaterial":{"publicKey":{[^][{}]*}}}\)*'
 )
-"""An envelope, alone or in a bundle, as ``sed`` reads it.  The second group is what was signed."""
+"""A ``sed`` pattern for a DSSE envelope, alone or in a Sigstore bundle. Group 2 is the signed payload."""
 _SCRIPT: Final = r"""#!/bin/sh
 {{
 {remarks}set -eu
 
-what=${{1-}} directory=${{2-}} said='{said}' digest=- others='^$' path="" name=""
-case $#:$what in
+target=${{1-}} directory=${{2-}} pattern='{said}' digest=- others='^$' path="" name=""
+case $#:$target in
 1:*@sha256:*[!0-9a-f]* | 1:*@sha256:) set -- ;;
 1:*@sha256:*)
-    # A file whose bytes are an image's manifest was approved as a file: it has no "uri".
-    said="$said.*\"sha256\":\"${{what##*:}}\"}},\"name\":\"[^\"]*\",\"uri\":\"oci://"
+    # Require a "uri", so that an approved file with the bytes of an image manifest is not accepted as an image.
+    pattern="$pattern.*\"sha256\":\"${{target##*:}}\"}},\"name\":\"[^\"]*\",\"uri\":\"oci://"
     ;;
 2:*/ | 2:) set -- ;;
 2:*)
     [ -n "$directory" ] || set --
-    path=$(printf %s "${{what#./}}" | tr '\n' '?' | sed 's/[].[*^$\]/\\&/g')
+    path=$(printf %s "${{target#./}}" | tr '\n' '?' | sed 's/[].[*^$\]/\\&/g')
     name=${{path##*/}}
-    digest=$( (sha256sum || shasum -a 256) 2>/dev/null <"$what" | cut -c 1-64)
-    said="$said.*\"sha256\":\"$digest\"}},\"name\":\"\([^\"]*/\)*$name\"}}"
+    digest=$( (sha256sum || shasum -a 256) 2>/dev/null <"$target" | cut -c 1-64)
+    pattern="$pattern.*\"sha256\":\"$digest\"}},\"name\":\"\([^\"]*/\)*$name\"}}"
     others="\"sha256\":\"[0-9a-f]*\"}},\"name\":\"\([^\"]*/\)*"
     ;;
 *) set -- ;;
 esac
 if [ $# = 0 ]; then
     echo "usage: $0 IMAGE@sha256:DIGEST" >&2
-    echo "       $0 FILE DIRECTORY  # where the DIRECTORY has the .sigstore.json files of its release" >&2
+    echo "       $0 FILE DIRECTORY  # DIRECTORY contains the release's .sigstore.json files" >&2
     exit 2
 fi
-export LC_ALL=C # names are bytes
-export COSIGN_MAX_ATTACHMENT_SIZE="${{COSIGN_MAX_ATTACHMENT_SIZE-8GB}}" # of the file, too
-made=$(mktemp -d)
-trap 'rm -rf "$made"' EXIT
-signers=" " why=""
+export LC_ALL=C # Compare file names as bytes.
+export COSIGN_MAX_ATTACHMENT_SIZE="${{COSIGN_MAX_ATTACHMENT_SIZE-8GB}}" # This also limits the size of FILE.
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+signers=" " error=""
 
-ask() {{ # cosign, and keep what was signed
-    why=$(cosign "$@" --key "$made/key" --insecure-ignore-tlog -- "$what" 2>&1 >"$made/answer") ||
-        {{ why="cosign says: $why" && return 1; }}
+run_cosign() {{ # Runs cosign with the current key, and saves its output.
+    error=$(cosign "$@" --key "$work/key" --insecure-ignore-tlog -- "$target" 2>&1 >"$work/output") ||
+        {{ error="cosign reported: $error" && return 1; }}
 }}
 
-signed() {{ # who, with their key on standard input
-    cat >"$made/key"
+check_signer() {{ # Adds the signer $1 to $signers if the key on standard input has signed the target.
+    cat >"$work/key"
     if [ -n "$directory" ]; then
         bundle="$directory/{bundle}.sigstore.json"
         [ -e "$bundle" ] || return 0
-        cp -- "$bundle" "$made/bundle"
-        ask verify-blob-attestation --type {file_type} --bundle "$made/bundle" || return 0
-        cp "$made/bundle" "$made/answer"
+        cp -- "$bundle" "$work/bundle"
+        run_cosign verify-blob-attestation --type {file_type} --bundle "$work/bundle" || return 0
+        cp "$work/bundle" "$work/output"
     else
-        ask verify-attestation --type {image_type} || return 0
+        run_cosign verify-attestation --type {image_type} || return 0
     fi
-    # Where more stands there, or something twice, cosign may have verified what this does not read.
-    why="what $1 signed is written in an unusual way"
-    ! grep -qv '^{envelope}$' "$made/answer" || return 0
-    why="$1 signed it under another name, or for another organization, product or purpose"
-    for payload in $(sed 's/^{envelope}$/\2/' "$made/answer"); do
-        text=$(echo "$payload" | base64 -d | grep "$said" | sed "s/$digest/-/g")
-        # A mirror could exchange files that share a last name: mac/widget may have arrived as widget.
-        case $text in *'"sha256":"-"}},"name":"'"${{what#./}}"'"}}'*) end=$path ;; *) end=$name ;; esac
+    # If the JSON has extra or duplicate fields, cosign may have verified a different payload than is read here.
+    error="the signature of $1 has an unexpected format"
+    ! grep -qv '^{envelope}$' "$work/output" || return 0
+    error="$1 signed this artifact under another name, or for another organization, product, or purpose"
+    for payload in $(sed 's/^{envelope}$/\2/' "$work/output"); do
+        text=$(echo "$payload" | base64 -d | grep "$pattern" | sed "s/$digest/-/g")
+        # Reject an ambiguous name. Otherwise, a mirror could serve the approved mac/widget as widget.
+        case $text in *'"sha256":"-"}},"name":"'"${{target#./}}"'"}}'*) end=$path ;; *) end=$name ;; esac
         ! printf '%s\n' "$text" | grep -q "$others$end\"}}" || {{
-            why="$1 signed several such files: give the whole path, or ask quorumseal verify" && continue
+            error="$1 signed several files with this name: use the full path, or quorumseal verify" && continue
         }}
         ceremony=$(printf '%s\n' "$text" | sed 's/.*"request":"sha256:\([0-9a-f]*\)".*/\1/')
         [ -z "$ceremony" ] || signers="$signers$ceremony/$1 "
     done
 }}
 
-need() {{ # how many, of which roles, and who is in them
+require() {{ # Requires $1 signers for the roles $2. The remaining arguments are the eligible signers.
     count=$1 roles=$2 met=0
     shift 2
     for who; do
@@ -114,8 +115,8 @@ need() {{ # how many, of which roles, and who is in them
 }}
 
 {asked}
-[ "$signers" != " " ] || {{ echo "no signature was found${{why:+: $why}}" >&2 && signers=none; }}
-# Approvals of two ceremonies are no quorum together: people may have refused both.
+[ "$signers" != " " ] || {{ echo "no valid signature was found${{error:+: $error}}" >&2 && signers=none; }}
+# Count each request separately. Two requests that both failed must not add up to a quorum.
 for ceremony in $(printf '%s\n' $signers | sed 's,/.*,,' | sort -u); do
 short=""
 {needs}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An ImageValidatingPolicy for Kyverno, which demands the quorum or its release key."""
+"""Generates a Kyverno ImageValidatingPolicy that requires a quorum of approvals, or the release key."""
 
 from collections.abc import Iterable, Sequence
 from textwrap import indent
@@ -8,13 +8,13 @@ from typing import Final
 from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 from quorumseal_addons.images.reference import read_reference
 
-_COUNTED_TOGETHER: Final = ("- ceremonies: approvals of one image in several of them count together.",)
+_COUNTED_TOGETHER: Final = ("- Requests: approvals of one image from different requests are added together.",)
 _DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
-"""Its name in the library by which Kyverno reads references."""
+"""The library that Kyverno uses to parse image references has a different name for Docker Hub."""
 
 
 def write_kyverno_policy(requirement: SignatureRequirement, images: Sequence[str]) -> str:
-    """Return a policy for all images in some repositories."""
+    """Return a policy in YAML that applies to all images in the repositories that ``images`` lists."""
     within = "" if requirement.by_release_key else "notes."
     keys = {
         f"{name}/{number}" if number else name: key
@@ -71,9 +71,9 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [pods, pods/ephemeralcontainers]
   matchConditions:
-    - name: another-specification
+    - name: pod-spec-changed
       expression: request.operation == 'CREATE' || object.spec != oldObject.spec
-    - name: such-images # Kyverno 1.19 hangs if two policies look at images of one pod
+    - name: uses-listed-repositories # Kyverno 1.19 hangs if two policies check the images of one pod.
       expression: >-
         (object.spec.containers + object.spec.?initContainers.orValue([]) +
         object.spec.?ephemeralContainers.orValue([])).map(it, it.?image.orValue('')).exists(ref,
@@ -86,7 +86,7 @@ spec:
     - name: approval
       intoto: {{type: "{type}"}}
   variables:
-    - name: approvers # of each image
+    - name: approvers # This has one list of approvers for each image.
       expression: >-
         (images.containers + images.initContainers + images.ephemeralContainers).map(image,
           [{keys}].filter(key,
@@ -114,5 +114,5 @@ _FIELD: Final = """\
 """
 _VALIDATION: Final = """\
     - expression: variables.approvers.all(names, [{names}].filter(name, name in names).size() >= {count})
-      message: "{count} of {roles} must approve this image, and fewer have: {people}"
+      message: "This image requires approval from {count} of {roles}. Too few of these signed: {people}"
 """

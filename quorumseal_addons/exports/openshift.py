@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A ClusterImagePolicy for OpenShift, which demands the release key."""
+"""Generates an OpenShift ClusterImagePolicy that requires a signature from the release key."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 
-_NO_PRODUCT: Final = "- for which of its products the release key signed."
+_NO_PRODUCT: Final = "- Products: a signature that the release key made for another product is also accepted."
 
 
 def write_openshift_policy(
@@ -17,7 +17,11 @@ def write_openshift_policy(
     any_tag: bool = False,
     mirror_of: str | None = None,
 ) -> str:
-    """Return a policy for each repository. OpenShift makes of them what podman reads, on every node."""
+    """Return a policy in YAML for each repository in ``images``.
+
+    OpenShift converts these policies to podman's format on every node. ``any_tag`` and ``mirror_of`` have the
+    same meaning as in ``write_podman_policy``.
+    """
     return commented((*requirement.remarks, _NO_PRODUCT)) + "---\n".join(
         _POLICY.format(
             name=requirement.product.replace("_", "-") + (f"-{number}" if number else ""),
@@ -30,7 +34,7 @@ def write_openshift_policy(
 
 
 def _identity(image: str, any_tag: bool, mirror_of: str | None) -> str:
-    """Return which name must have been signed."""
+    """Return the ``signedIdentity`` value, which determines the image name that a signature must contain."""
     if any_tag:
         return f"{{matchPolicy: ExactRepository, exactRepository: {{repository: {mirror_of or image}}}}}"
     if mirror_of:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A policy.json for podman, skopeo and CRI-O, which demands the release key."""
+"""Generates a policy.json for podman, skopeo, and CRI-O that requires a signature from the release key."""
 
 import json
 from collections.abc import Sequence
@@ -9,8 +9,8 @@ from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal_addons.exports.requirements import SignatureRequirement
 
 PODMAN_REMARKS: Final = (
-    "It refuses all other images: add those that you trust.",
-    "A file in /etc/containers/registries.d must say docker: {REGISTRY: {use-sigstore-attachments: true}}",
+    "This policy rejects all other images. Add any other repositories that you trust.",
+    "Add this to a file in /etc/containers/registries.d: docker: {REGISTRY: {use-sigstore-attachments: true}}",
 )
 
 
@@ -21,9 +21,13 @@ def write_podman_policy(
     any_tag: bool = False,
     mirror_of: str | None = None,
 ) -> str:
-    """Return a policy that accepts signed images of some repositories, and nothing else.
+    """Return a policy that accepts only signed images from the repositories that ``images`` lists.
 
-    A signature names the image with its tag.  So by default an old release does not pass under a new tag.
+    A signature contains the image's name and tag, so by default an old release is rejected under a new tag.
+
+    Args:
+        any_tag: Accept a signed image under any tag, such as ``latest``.
+        mirror_of: The original repository that the signatures name, if ``images`` are mirrors.
     """
     signed = {"type": "sigstoreSigned", "keyData": encode_base64(requirement.release_key.to_pem())}
     scopes = {image: [signed | _identity(image, any_tag, mirror_of)] for image in images}
@@ -31,7 +35,7 @@ def write_podman_policy(
 
 
 def _identity(image: str, any_tag: bool, mirror_of: str | None) -> dict[str, object]:
-    """Return which name must have been signed, unless it is that of the image."""
+    """Return the ``signedIdentity`` field, or no field if the signature must contain the image's own name."""
     if any_tag:
         said = {"type": "exactRepository", "dockerRepository": mirror_of or image}
     elif mirror_of:

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What other tools must demand: a policy's quorum as groups of people, or the product's release key."""
+"""Reduces a policy to the signatures that a third-party tool must require.
+
+The requirement is either the product's release key, or the product's quorum. A quorum is expressed as groups
+of signers with a minimum count for each group, because the tools can only count signatures.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence, Set
 from itertools import combinations
@@ -17,21 +21,21 @@ from quorumseal.terminal.formatting import names_text
 
 _RELEASE_KEY: Final = "release-key"
 _MISSED_BY_RELEASE_KEY: Final = (
-    "- versions: an old release passes for a new one;",
-    "- that the release was revoked, or the release key replaced, since.",
+    "- Versions: an old release is accepted in place of a newer release.",
+    "- Revocations: a revoked release, or a release key that was replaced later, is still accepted.",
 )
 _MISSED_BY_APPROVALS: Final = (
-    "- who asked for the release: they would count here;",
-    "- versions: an old release passes for a new one;",
-    "- vetoes, deadlines, checks, and the roles in which people approved;",
-    "- the log: approvals count that it never had, and a no in it does not;",
-    "- that the release or a key was revoked since;",
-    "- approvals by keys that this policy no longer lists: they do not count here.",
+    "- The requester: an approval from the person who requested the release always counts.",
+    "- Versions: an old release is accepted in place of a newer release.",
+    "- Vetoes, deadlines, required checks, and the role in which each person approved.",
+    "- The log: approvals that were never logged still count, and logged rejections are ignored.",
+    "- Revocations: a release or key that was revoked later is still accepted.",
+    "- Former keys: approvals from keys that this policy no longer lists do not count.",
 )
 
 
 class SignerGroup(Frozen):
-    """Some roles, and how many different people they need together."""
+    """A requirement that at least ``count`` of ``people`` sign. ``roles`` describes the group in words."""
 
     roles: str
     count: int
@@ -39,7 +43,7 @@ class SignerGroup(Frozen):
 
 
 class SignatureRequirement(Frozen):
-    """What a tool must demand of each release of a product."""
+    """The signatures that a third-party tool must require for each release of a product."""
 
     organisation: str
     policy: Policy
@@ -47,19 +51,24 @@ class SignatureRequirement(Frozen):
     by_release_key: bool
     groups: tuple[SignerGroup, ...]
     keys: Mapping[str, tuple[PublicKey, ...]]
-    """The keys of each person in the groups."""
+    """The public keys of each person in ``groups``, by name."""
 
     @property
     def image_type(self) -> str:
+        """The predicate type of the attestations that the tool must accept for an image."""
         return "https://quorumseal.dev/released-image/v1" if self.by_release_key else Approval.TYPE
 
     @property
     def file_type(self) -> str:
+        """The predicate type of the attestations that the tool must accept for a file."""
         return "https://quorumseal.dev/released-files/v1" if self.by_release_key else Approval.TYPE
 
     @property
     def signed_fields(self) -> dict[str, str]:
-        """What each signature must say, in its order: people may use one key in several organizations."""
+        """The fields that each signed statement must contain, in the order in which they are serialized.
+
+        A person may use one key in several organizations, so a valid signature alone is not sufficient.
+        """
         return {"organisation": self.organisation, "product": self.product}
 
     @property
@@ -68,14 +77,14 @@ class SignatureRequirement(Frozen):
 
     @property
     def remarks(self) -> tuple[str, ...]:
-        """The comment at the top of the file."""
+        """The lines of the comment at the top of the generated file, which lists the file's limitations."""
         return (
-            f"Releases of {self.product}, by this policy of {self.organisation}:",
+            f"Verifies releases of {self.product}. Generated from this policy of {self.organisation}:",
             self.policy.digest,
-            f"Demanded: {'; '.join(f'{group.count} of {group.roles}' for group in self.groups)}.",
-            f"Export it again after each change of the policy, and by {self.policy.expires:%Y-%m-%d}.",
+            f"Requires: {'; '.join(f'{group.count} of {group.roles}' for group in self.groups)}.",
+            f"Export this file again after every policy change, and by {self.policy.expires:%Y-%m-%d}.",
             "",
-            "What `quorumseal verify` sees, and this does not:",
+            "Unlike `quorumseal verify`, this file does not take the following into account:",
             *(_MISSED_BY_RELEASE_KEY if self.by_release_key else _MISSED_BY_APPROVALS),
         )
 
@@ -83,8 +92,17 @@ class SignatureRequirement(Frozen):
 def make_demand(
     organisation: str, policy: Policy, product: str, blocked: Set[str], *, by_release_key: bool
 ) -> SignatureRequirement:
+    """Return the signatures that a third-party tool must require for ``product``.
+
+    Args:
+        blocked: The IDs of blocked keys, which are left out of the quorum.
+        by_release_key: Require the product's release key instead of its quorum.
+
+    Raises:
+        UserFacingError: The policy is a demo, or the requirement cannot be expressed or met.
+    """
     if is_demo(policy):
-        reason = "This policy is a demo, in which one person has all the keys"
+        reason = "Cannot export a demo policy, because one person has all of its keys"
         raise UserFacingError("release.demo", reason, "Export the policy of a real organization.")
     groups, keys = _release_key(policy, product) if by_release_key else _quorum(policy, product, blocked)
     return SignatureRequirement(
@@ -98,6 +116,7 @@ def make_demand(
 
 
 def commented(lines: Sequence[str]) -> str:
+    """Format lines as a shell or YAML comment."""
     return "".join(f"# {line}".rstrip() + "\n" for line in lines)
 
 
@@ -107,9 +126,8 @@ def _release_key(
     keys = tuple(filter(None, (load_key(key.key) for key in policy.release_keys if product in key.products)))
     if not keys:
         reason = f"The policy has no release key for {product}"
-        raise UserFacingError(
-            "export.no_release_key", reason, "The manual on the release key says how to get one."
-        )
+        next_step = 'Create a release key with "quorumseal release-key create", and add it to the policy.'
+        raise UserFacingError("export.no_release_key", reason, next_step)
     return (SignerGroup(roles="the release keys", count=1, people=(_RELEASE_KEY,)),), {_RELEASE_KEY: keys}
 
 
@@ -118,9 +136,10 @@ def _quorum(
 ) -> tuple[tuple[SignerGroup, ...], dict[str, tuple[PublicKey, ...]]]:
     rule = policy.find_rule(Action.RELEASE, product)
     if rule is None:
-        raise UserFacingError("usage.arguments", f"The policy has no product {product}", "Check its name.")
+        reason = f"The policy has no release rule for {product}"
+        raise UserFacingError("usage.arguments", reason, "Check the product name.")
     roles = {requirement.role for requirement in rule.quorum}
-    # A machine that may ask has no seat (C4).
+    # A machine signer that can request a release does not count toward its quorum (C4).
     seated = [
         signer
         for signer in policy.signers
@@ -132,23 +151,25 @@ def _quorum(
     if uncounted := sorted(
         name for name, keys in listed.items() if not all(key and key.is_plain for key in keys)
     ):
-        reason = f"Other tools cannot count {names_text(uncounted)}, who sign with security keys or passkeys"
-        raise UserFacingError("export.not_countable", reason, "Demand the release key: add --release-key.")
+        reason = f"Other tools cannot verify the security keys or passkeys of {names_text(uncounted)}"
+        raise UserFacingError("export.not_countable", reason, "Add --release-key to require the release key.")
     keys = {name: tuple(filter(None, listed[name])) for name in sorted(listed) if listed[name]}
     members = {
         role: {signer.name for signer in seated if role in signer.roles} & keys.keys() for role in roles
     }
     groups = tuple(_group_roles(rule.quorum, members))
     if short := next((group for group in groups if len(group.people) < group.count), None):
-        reason = f"Without blocked keys, too few people are left for {short.roles}"
-        raise UserFacingError("export.unreachable", reason, "Export it once they have new keys.")
+        reason = f"Too few signers with unblocked keys remain for {short.roles}"
+        raise UserFacingError("export.unreachable", reason, "Replace the blocked keys, and export again.")
     return groups, keys
 
 
 def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[str]]) -> Iterator[SignerGroup]:
-    """By Hall's theorem, different people fill a quorum if each group of roles has as many people as seats.
+    """Yield the groups of signers whose minimum counts are together equivalent to the quorum.
 
-    So a person in two roles counts once, and the tool only has to count.
+    By Hall's marriage theorem, distinct people can provide all required approvals exactly when every subset
+    of the roles has at least as many approvers as it requires. A tool therefore only has to count the signers
+    in each group, and a person who has two roles still counts only once.
     """
     for size in range(1, len(quorum) + 1):
         for needs in combinations(quorum, size):
@@ -161,7 +182,7 @@ def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[st
                         if members[requirement.role] & people
                     )
                 )
-            # Else the group falls into parts without a common member, which demand the same.
+            # Skip a subset that splits into parts with no common member. The groups for its parts imply it.
             if size == 1 or all(members[requirement.role] & people for requirement in needs):
                 roles = names_text([requirement.role for requirement in needs], limit=size) + " together" * (
                     size > 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service for the table ``[exports]``: the directory ``PRODUCT@VERSION.approvals``."""
+"""The coordinator service that publishes each release's approvals in ``PRODUCT@VERSION.approvals``."""
 
 import threading
 
@@ -10,6 +10,7 @@ from quorumseal.system.settings import reading_settings
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Publish approvals until ``stop`` is set, if ``approvals`` is enabled under ``[exports]``."""
     with reading_settings(host.settings_file, "exports") as fields:
         is_wanted = "approvals" in fields and fields.flag("approvals")
     if is_wanted:

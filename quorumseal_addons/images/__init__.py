@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Container images as artifacts.
+"""Support for container images as release artifacts.
 
-``reference``, ``login``, ``addresses`` and ``registry`` are a client of registries.
-``image`` reads what an image is, and ``attachments`` what lies beside it.  Agents get a ``description`` from
-a child process.  The coordinator's ``service`` sees to the ``publication`` of bundle, ``approvals`` and
-signatures; ``verification`` reads them.
+``registry`` is a client for OCI registries. It relies on ``reference`` to parse image references, on
+``credentials`` to find the user's login, and on ``ssrf_guard`` to block dangerous IP addresses. On top of
+the client, ``image`` reads an image's platforms and configuration, and ``referrers`` reads and writes the
+files that a registry stores alongside an image.
+
+The package has three users. An agent runs ``lookup_worker`` as a child process to resolve a tag and describe
+the image to an approver. The coordinator runs ``service``, which uses ``publication`` to attach the bundle,
+the individual ``approvals``, and the release key's signatures to each released image. A consumer runs
+``quorumseal verify --image``, for which ``verification`` downloads and verifies the attached bundle.
 """

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release's approvals for tools that check keys, and never learn of a revocation."""
+"""Extracts a release's individual approvals for third-party tools such as cosign.
+
+Those tools verify signatures against public keys. They never learn that a release has been revoked.
+"""
 
 from collections.abc import Iterable
 
@@ -14,7 +17,7 @@ from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 
 
 class SignedApproval(Frozen):
-    """One person's yes, as they signed it."""
+    """One signer's approval in its original signed envelope, with the key that signed it."""
 
     signer: str
     key: PublicKey
@@ -22,12 +25,16 @@ class SignedApproval(Frozen):
 
     @property
     def bundle(self) -> bytes:
-        """As a Sigstore bundle."""
+        """The approval in the Sigstore bundle format."""
         return sigstore_bundle(self.envelope, self.key)
 
 
 def approvals_of(ceremony: Ceremony, entries: Iterable[Entry]) -> list[SignedApproval]:
-    """Return the last approval of each person who did not reject; the entries begin with the request."""
+    """Return the most recent approval of each signer who did not reject the request, sorted by name.
+
+    Args:
+        entries: The ceremony's log entries in order, starting with the request.
+    """
     rejecting = {
         decision.decision.signer
         for decision in ceremony.decisions

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Find the user's login for a registry where docker, podman and oras store it."""
+"""Finds the user's registry credentials in the places where docker, podman, and oras store them."""
 
 import json
 import os
@@ -17,11 +17,11 @@ _MAX_LOGIN_BYTES: Final = 1 << 20
 _HELPER: Final = re.compile(r"[A-Za-z0-9._-]{1,64}")
 _SECONDS: Final = 30
 _HUB: Final = {"docker.io": "https://index.docker.io/v1/"}
-_TOKEN: Final = "<token>"  # noqa: S105 - what helpers say in place of a name
+_TOKEN: Final = "<token>"  # noqa: S105 - Helpers return this user name to mark an identity token.
 
 
 class RegistryCredentials(Frozen):
-    """A name with its password, or a token that stands for both."""
+    """Either a user name and a password, or an identity token that replaces both."""
 
     user: Hidden[str] = ""
     password: Hidden[str] = ""
@@ -29,7 +29,7 @@ class RegistryCredentials(Frozen):
 
 
 def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> RegistryCredentials | None:
-    """Return the login for a registry, or None if the user has not logged in there."""
+    """Return the credentials for a registry, or None if the user has not logged in to it."""
     names = [_HUB[host]] if host in _HUB else [host, f"https://{host}"]
     for file in _login_files(environment):
         for name in names:
@@ -39,7 +39,7 @@ def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> Reg
 
 
 def _login_files(environment: Mapping[str, str]) -> Iterator[Path]:
-    """Yield the files that may hold logins, first the one that the environment names."""
+    """Yield the files that may contain credentials, in order of precedence."""
     if named := environment.get("REGISTRY_AUTH_FILE"):
         yield Path(named)
     yield Path(environment.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
@@ -61,17 +61,18 @@ def _read_login(file: Path, name: str) -> RegistryCredentials | None:
     except FileNotFoundError:
         return None
     except (OSError, ValueError, AttributeError, TypeError):
-        raise ImageError("image.login", f"{file} is no file of logins that can be read") from None
+        reason = f"the registry credentials file {file} is unreadable or malformed"
+        raise ImageError("image.login", reason, "Repair or remove the file, and log in again.") from None
     return RegistryCredentials(user=user, password=password) if colon else None
 
 
 def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
-    """Return the login that a credential helper has, if any."""
+    """Run a Docker credential helper, and return its credentials for the registry, or None if it has none."""
     if not _HELPER.fullmatch(helper):
-        raise ValueError("no name of a credential helper")
+        raise ValueError("invalid credential helper name")
     program = f"docker-credential-{helper}"
     try:
-        asked = subprocess.run(  # noqa: S603 - named by the user's own file of logins
+        asked = subprocess.run(  # noqa: S603 - The user's own credentials file names this program.
             [program, "get"], input=name.encode(), capture_output=True, timeout=_SECONDS, check=False
         )
         if asked.returncode:
@@ -79,11 +80,9 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
         said: dict[str, Any] = json.loads(asked.stdout)
         user, secret = str(said["Username"]), str(said["Secret"])
     except (OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired):
-        raise ImageError(
-            "image.login",
-            f"{program} does not say who you are at {name}",
-            "Your file of logins names it: see that it runs, or log in without it.",
-        ) from None
+        reason = f"the credential helper {program} did not return credentials for {name}"
+        next_step = "Check that the helper runs, or remove it from your credentials file and log in again."
+        raise ImageError("image.login", reason, next_step) from None
     return (
         RegistryCredentials(token=secret)
         if user == _TOKEN

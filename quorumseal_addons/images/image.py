@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Read an image's platforms, with their layers and configuration.  No layer's content is read."""
+"""Reads and describes an image's platforms, layers, and configuration without downloading the layers."""
 
 from collections.abc import Iterator
 
@@ -12,14 +12,14 @@ from quorumseal_addons.images.registry import Repository
 
 
 def inspect_image(repository: Repository, wanted: str) -> Image:
-    """Read an image by its tag or digest; compare each part with the digest that names it."""
+    """Fetch the image whose tag or digest is ``wanted``, and check each fetched part against its digest."""
 
     def fetch(descriptor: Descriptor) -> bytes:
         if descriptor.media_type not in MANIFESTS:
             return repository.fetch_blob(descriptor.digest)
         manifest = repository.fetch_manifest(descriptor.digest)
         if manifest.media_type != descriptor.media_type:
-            refuse_image("its index and its registry declare different types for one manifest")
+            refuse_image("the image index and the registry declare different media types for one manifest")
         return manifest.data
 
     document = repository.fetch_manifest(wanted)
@@ -27,7 +27,13 @@ def inspect_image(repository: Repository, wanted: str) -> Image:
 
 
 def requested_image(reference: ImageReference, image: Image, name: str = "") -> RequestedImage:
-    """Return an image as a request lists it, called by its path or ``name``; cosign shows the first name."""
+    """Return the subjects under which a release request lists an image and each of its platforms.
+
+    The image itself comes first, because cosign displays the name of the first subject.
+
+    Args:
+        name: The artifact name of the image. It defaults to the repository path.
+    """
     name = name or reference.repository
     named = {name: image.digest}
     for platform in image.platforms if image.is_index else ():
@@ -38,27 +44,32 @@ def requested_image(reference: ImageReference, image: Image, name: str = "") -> 
 
 
 def hash_of(digest: str) -> Sha256:
+    """Convert a digest of the form ``sha256:HEX`` to the hash type that statements use."""
     return Sha256(sha256=bytes.fromhex(digest.removeprefix("sha256:")))
 
 
 def describe_image(image: Image, previous: Image | None) -> Iterator[tuple[str, list[str]]]:
-    """Yield a heading for each platform, with its lines.  Settings come first: no labels push them aside."""
+    """Yield a heading and detail lines for each platform of an image.
+
+    If ``previous`` has the same platform, the lines describe only the changes. Runtime settings come before
+    labels, so that an image with many labels cannot push the settings out of a truncated list.
+    """
     earlier = {platform.name: platform for platform in previous.platforms} if previous else {}
     for platform in image.platforms:
         name = platform.name or "any platform"
         created = platform.configuration.created
-        made = f", made {created[:10]}" if created > "1980" else ""
+        made = f", created {created[:10]}" if created > "1980" else ""
         if was := earlier.pop(platform.name, None):
             lines = list(_list_changes(was, platform))
         else:
             lines = [f"{name}: {value}" for part in _list_settings(platform) for name, value in part.items()]
         layers = count_text(len(platform.layers), "layer")
         yield f"{name}: {size_text(platform.size)} in {layers}{made}", lines
-    yield from ((f"no longer for {name}", []) for name in earlier)
+    yield from ((f"no longer available for {name}", []) for name in earlier)
 
 
 def _list_settings(platform: Platform) -> tuple[dict[str, str], ...]:
-    """Return a platform's settings, labels and annotations, in the order of their importance."""
+    """Return a platform's runtime settings, labels, and annotations, starting with the most important."""
     labels = {f"label {name}": text for name, text in platform.configuration.labels.items()}
     return platform.configuration.settings, labels, platform.annotations
 
@@ -69,9 +80,9 @@ def _list_changes(previous: Platform, now: Platform) -> Iterator[str]:
         size = size_text(sum(layer.size for layer in added))
         yield f"new layers: {len(added)} of {len(now.layers)}, {size}"
     if gone := had - has:
-        yield f"layers gone: {len(gone)} of {len(previous.layers)}"
+        yield f"removed layers: {len(gone)} of {len(previous.layers)}"
     if had == has and now.layers != previous.layers:
-        yield "the same layers, in another order: what one hides of another may have changed"
+        yield "the same layers in a different order, which can change the resulting files"
     for old, new in zip(_list_settings(previous), _list_settings(now), strict=True):
         for name in sorted(old.keys() | new.keys()):
             if old.get(name) != new.get(name):

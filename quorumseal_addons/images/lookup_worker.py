@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The child process of ``quorumseal.addon_api.images``: what a tag names now, and how that image runs."""
+"""The child process that resolves image tags to digests and describes the images for an agent.
+
+``quorumseal.addon_api.images`` starts this process, writes queries to its standard input, and reads the
+descriptions from its standard output.
+"""
 
 import sys
 import time
@@ -32,7 +36,11 @@ _MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
 
 
 def describe_all(wanted: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
-    """An image is called by its path; where two share that, by registry and path."""
+    """Yield a description of each queried image, or the reason why the lookup failed.
+
+    By default, an image is named after its repository path. If two images have the same path, their names
+    also include the registry.
+    """
     end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
     for image_query in wanted:
         with suppress(ImageError):
@@ -59,9 +67,9 @@ def _describe(
         for subject in artifacts:
             check_artifact_name(subject.name).encode()
     except (FormatError, UnicodeError):
-        raise ImageError("image.malformed", "one of its platforms has a name that no system has") from None
+        raise ImageError("image.malformed", "the image has a platform with an invalid name") from None
     if before and before != image.digest:
-        with suppress(ImageError):  # registries delete old images; then all of it is described
+        with suppress(ImageError):  # If the old image was deleted, the new image is described in full.
             earlier = inspect_image(repository, before)
     return ImageDescription(artifacts=artifacts, findings=arrange_findings(_findings(name, image, earlier)))
 
@@ -71,7 +79,7 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
         if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
             lines[-more:] = [f"and {more} more"]
         for start in range(0, len(lines) or 1, MAX_QUOTES):
-            says = f"{name}, {heading.partition(':')[0]}, further" if start else f"{name}, {heading}"
+            says = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
             quotes = tuple(lines[start : start + MAX_QUOTES])
             yield Finding(code="image", mark=Severity.FACT, says=says, quotes=quotes)
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Attach to each image of a release what vouches for it, for as long as the release stands.
+"""Attaches bundles, approvals, and signatures to released images, for as long as the release is valid.
 
-There are two outlets, because the release key may sign days later, and change while the approvals stay.
+One exporter handles the bundle and the approvals, and a second exporter handles the release key's signatures.
+They are separate because the release key may sign days later, or be replaced while the approvals stay valid.
 """
 
 import json
@@ -43,9 +44,10 @@ _ENVELOPE: Final = "application/vnd.dsse.envelope.v1+json"
 _SIGNATURE: Final = "dev.cosignproject.cosign/signature"
 _CONTENT: Final = {"dev.sigstore.bundle.content": "dsse-envelope"}
 _ATTESTATION: Final = {"predicateType": Approval.TYPE, _SIGNATURE: ""}
-"""cosign 2 skips a layer without a signature of its own, even an empty one."""
+"""cosign 2 skips a layer that has no signature annotation, so the annotation is present but empty."""
 _APPROVALS, _SIGNATURES = "dev.quorumseal.approvals", "dev.quorumseal.signatures"
-"""Each marks what one outlet attached for one request, so that only that is withdrawn."""
+"""These annotations record which exporter attached a file for which request, so that a withdrawal removes
+only the matching files."""
 
 
 class _SimpleSignature(JsonObject):
@@ -72,14 +74,13 @@ def _read_prefix(written: str) -> str:
     try:
         return read_reference(f"{written}/a").place.removesuffix("a")
     except UserFacingError:
-        reason = f"{quoted(written)} under [images] names no registry"
-        raise UserFacingError(
-            "usage.settings", reason, "Write HOST or HOST/PATH, without https://."
-        ) from None
+        reason = f"{quoted(written)} under [images] is not a valid registry"
+        next_step = "Use the form HOST or HOST/PATH, without https://."
+        raise UserFacingError("usage.settings", reason, next_step) from None
 
 
 class RegistryExporter:
-    """The repositories that begin with some prefixes, such as ``registry.acme.example/team``."""
+    """Publishes to the repositories under the configured prefixes, such as ``registry.acme.example/team``."""
 
     def __init__(self, host: SubscriberHost, prefixes: Sequence[str]) -> None:
         self._host = host
@@ -90,10 +91,11 @@ class RegistryExporter:
             ),
             advice='If you trust it, add "{place}" to registries under [images] in coordinator.toml.',
         )
-        self._writing = Lock()  # a registry without the referrers API loses entries if two write at once
+        self._writing = Lock()  # Concurrent writes lose entries in a registry without the referrers API.
         self._awaited: set[str] = set()
 
     def outlets(self) -> tuple[ReleaseExporter, ReleaseExporter]:
+        """Return the exporter for bundles and approvals, and the exporter for release key signatures."""
         return (
             ReleaseExporter(
                 self._host,
@@ -113,7 +115,11 @@ class RegistryExporter:
         )
 
     def _images_here(self, ceremony_state: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
-        """The requester chose the addresses, so the login is used only where the settings say."""
+        """Yield the release's images that are under a configured prefix, each with a repository client.
+
+        The requester chose the image references. Skipping all other repositories prevents a requester from
+        directing where the coordinator uses its registry credentials.
+        """
         for image in images_in(ceremony_state.request.artifacts):
             if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
@@ -158,7 +164,11 @@ class RegistryExporter:
     def _wait_for_signatures(
         self, ceremony_state: CeremonyState, keys: Sequence[Key]
     ) -> dict[str, _SignedImage]:
-        """A key at hand signs within moments.  What a dropped key signed may still lie there."""
+        """Return the release key's published image signatures by image URI, waiting briefly if necessary.
+
+        An available key signs within moments, so only the first attempt waits. Signatures from a key that the
+        policy no longer lists may still be published, and are ignored.
+        """
         end = time.monotonic() + (
             0 if ceremony_state.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS
         )
@@ -172,12 +182,17 @@ class RegistryExporter:
                 self._awaited.discard(ceremony_state.request.digest)
                 return {image.uri: image for image in signed}
             if time.monotonic() >= end:
-                reason = "the release key has not signed it yet"
-                raise UserFacingError("image.unsigned", reason, "Once it has, its signatures are attached.")
+                reason = "the release key has not signed this release yet"
+                next_step = "The coordinator will attach the signatures after the release key has signed."
+                raise UserFacingError("image.unsigned", reason, next_step)
             time.sleep(0.1)
 
     def _withdraw(self, outlet: str, ceremony_state: CeremonyState) -> None:
-        """A registry that deletes nothing, or is away, must not keep anything else from being withdrawn."""
+        """Remove everything that one exporter attached for a release.
+
+        All removals are attempted before the first error is raised. Otherwise, a registry that is unreachable
+        or forbids deletion would prevent the remaining attachments from being withdrawn.
+        """
         mark, failures = {outlet: ceremony_state.request.digest}, []
         with self._writing:
             for image, repository in self._images_here(ceremony_state):

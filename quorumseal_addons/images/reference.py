@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""References to images, such as ``registry.acme.example/widget:1.0``."""
+"""Parses container image references, such as ``registry.acme.example/widget:1.0``."""
 
 import re
 from typing import Final
@@ -20,7 +20,7 @@ _HUB: Final = "docker.io"
 
 
 class ImageReference(Frozen):
-    """An image's registry, repository, and tag or digest."""
+    """A parsed image reference: the registry host, the repository, and an optional tag and digest."""
 
     host: str
     repository: str
@@ -33,24 +33,25 @@ class ImageReference(Frozen):
 
     @property
     def place(self) -> str:
+        """The registry host and the repository, without a tag or digest."""
         return f"{self.host}/{self.repository}"
 
     @property
     def full_path(self) -> str:
-        """Its place as a path that every system takes: a port follows a dash."""
+        """The host and repository as a portable path, in which a dash replaces the colon before a port."""
         return self.place.replace(":", "-")
 
     @property
     def wanted(self) -> str:
-        """The digest if there is one, else the tag."""
+        """The identifier to request from the registry: the digest, or else the tag, or else ``latest``."""
         return self.digest or self.tag or "latest"
 
 
 def read_reference(text: str) -> ImageReference:
-    """Read what people write after ``docker pull``."""
+    """Parse an image reference in the form that ``docker pull`` accepts. The default host is Docker Hub."""
     found = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
     if found is None:
-        raise ImageError("image.reference", f"{quoted(text)} names no image")
+        raise ImageError("image.reference", f"{quoted(text)} is not a valid image reference")
     host, repository = (found["host"] or "") + (found["port"] or ""), found["repository"]
     if not host:
         host, repository = _HUB, repository if "/" in repository else f"library/{repository}"
@@ -60,7 +61,10 @@ def read_reference(text: str) -> ImageReference:
 
 
 def find_reference(image: RequestedImage) -> ImageReference | None:
-    """Return None for a ``uri`` that no agent writes: the requester chose it."""
+    """Parse the reference of a requested image, or return None if its ``uri`` is not in canonical form.
+
+    The requester controls the ``uri``, and an honest agent writes only the canonical form.
+    """
     try:
         reference = read_reference(image.address)
     except ImageError:

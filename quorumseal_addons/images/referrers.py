@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files that a registry keeps beside an image (OCI 1.1 referrers).
+"""Reads and writes attachments, which are files that a registry stores with an image (OCI 1.1 referrers).
 
-A registry without a list of referrers gets an index under a tag, which each writer reads, changes, writes and
-reads back.  Two writers at once would lose entries, so the caller must be the only writer.
+If a registry has no referrers API, the list of attachments is kept in an image index under a fallback tag.
+Updating that index is a read-modify-write operation. Concurrent updates would lose entries, so the caller
+must be the only writer.
 """
 
 import json
@@ -36,7 +37,14 @@ def push_attachment(
     *,
     annotations: Mapping[str, str] | None = None,
 ) -> None:
-    """Attach bytes to an image.  The manifest contains no time, so attaching them again changes nothing."""
+    """Attach ``data`` to an image, and read it back to confirm that the registry lists it.
+
+    This function is idempotent, because the attachment's manifest contains no timestamp.
+
+    Args:
+        image: The digest of the image.
+        kind: The OCI artifact type of the attachment.
+    """
     subject = repository.fetch_manifest(image)
     document = _document(
         MANIFEST,
@@ -53,14 +61,14 @@ def push_attachment(
         _change_tag(repository, _tag(image), "manifests", _index, add=entry)
     listed = any(each.get("digest") == document.digest for each in _fetch_list(repository, image, kind))
     if not listed or _fetch_attachment(repository, document.digest, kind) != data:
-        raise ImageError("image.unreachable", f"{repository} does not show what was attached to {image}")
+        raise ImageError("image.unreachable", f"{repository} does not return the new attachment of {image}")
 
 
 def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator[bytes]:
-    """Yield all attachments of one kind, unverified.
+    """Yield the unverified contents of an image's attachments that have the artifact type ``kind``.
 
-    Each person who may push there can attach anything.  So a malformed attachment is refused only after all
-    others were yielded: it hides none of them.
+    Anyone with push access can attach arbitrary data. The error for a malformed attachment is raised only
+    after the other attachments have been yielded, so that a malformed attachment cannot hide a valid one.
     """
     listed, error = _fetch_list(repository, image, kind), None
     for each in listed[:MAX_ATTACHMENTS]:
@@ -74,7 +82,7 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
     if len(listed) > MAX_ATTACHMENTS:
         raise ImageError(
             "image.malformed",
-            f"{repository} lists {len(listed)} attachments of {image}: only {MAX_ATTACHMENTS} were read",
+            f"{repository} lists {len(listed)} attachments of {image}, but only {MAX_ATTACHMENTS} were read",
         )
     if error is not None:
         raise error
@@ -89,7 +97,7 @@ def _fetch_list(repository: Repository, image: str, kind: str) -> list[dict[str,
 
 
 def _fetch_attachment(repository: Repository, digest: str, kind: str) -> bytes | None:
-    """Return the bytes that a manifest attaches, or None if its kind is not the one in the list."""
+    """Return an attachment's content, or None unless its manifest has the expected type and one layer."""
     manifest = repository.fetch_manifest(digest).read()
     layers = objects_in(manifest, "layers")
     if manifest.get("artifactType") != kind or len(layers) != 1:
@@ -102,7 +110,7 @@ def _tag(image: str) -> str:
 
 
 def remove_attachments(repository: Repository, image: str, kind: str, annotations: Mapping[str, str]) -> None:
-    """Remove the attachments of one kind that have these annotations."""
+    """Remove an image's attachments that have the artifact type ``kind`` and all of these annotations."""
     found = repository.referrers(image, kind)
     if found is None:
         _change_tag(repository, _tag(image), "manifests", _index, remove=annotations)
@@ -113,13 +121,13 @@ def remove_attachments(repository: Repository, image: str, kind: str, annotation
 
 
 def _has(said: Mapping[str, Any], annotations: Mapping[str, str]) -> bool:
-    """Whether an entry or a manifest has these annotations."""
+    """Return whether an index entry or a manifest has all of these annotations."""
     own = said.get("annotations")
     return isinstance(own, dict) and annotations.items() <= own.items()
 
 
 def _read_manifest(repository: Repository, entry: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the manifest of an entry; an empty one if it is gone or malformed, and so none of ours."""
+    """Return the manifest for an index entry, or an empty mapping if the manifest is missing or malformed."""
     manifest = repository.find_manifest(digest_in(entry))
     with suppress(ImageError):
         return manifest.read() if manifest else {}
@@ -139,10 +147,16 @@ def _change_tag(
     add: dict[str, Any] | None = None,
     remove: Mapping[str, str] | None = None,
 ) -> None:
-    """Add an entry to the list under a tag, or remove those with some annotations; repeat until it is so.
+    """Update the list that is stored under a tag, and retry until the registry returns the updated list.
 
-    Each person who may push there can put anything under the tag.  A malformed or full list is replaced, or
-    it would block every later signature.
+    Anyone with push access can store arbitrary data under the tag. A malformed or full list is replaced,
+    because it would otherwise block every later signature.
+
+    Args:
+        list_field: The field of the manifest that contains the list.
+        write: Builds the new manifest from the updated list.
+        add: An entry to add, unless the list already contains it.
+        remove: Entries that have all of these annotations are removed.
     """
     for _ in range(_TRIES):
         listed = _entries_of_tag(repository.find_manifest(tag), lists)
@@ -154,14 +168,17 @@ def _change_tag(
         if len(document.data) > MAX_MANIFEST_BYTES:
             document = write([add] if add else [])
         repository.push_manifest(tag, document)
-    raise ImageError("image.unreachable", f"{repository} forgets what is put under {tag}: who else writes?")
+    raise ImageError("image.unreachable", f"{repository} keeps losing {tag}, possibly to another writer")
 
 
 def _entries_of_tag(found: FetchedManifest | None, lists: str) -> list[dict[str, Any]] | None:
-    """Return the entries of a tag's list, or None if it is malformed: other tools may still read it."""
+    """Return the entries that are stored under a tag, or None if the list is malformed.
+
+    A malformed list is not treated as empty, because other tools may still be able to read its entries.
+    """
     with suppress(ImageError, ValueError):
         listed = [] if found is None else objects_in(found.read(), lists)
-        _json({lists: listed})  # 1e999 would be written back as Infinity, which is no JSON
+        _json({lists: listed})  # Reject numbers such as 1e999, which cannot be written back as valid JSON.
         return listed if all(map(digest_in, listed)) else None
     return None
 
@@ -192,9 +209,9 @@ def add_signature(
     *,
     suffix: str = "sig",
 ) -> None:
-    """Push a signature to where cosign 2 and podman look: a layer under a tag made from the digest.
+    """Store a signature where cosign 2 and podman look for it: in a layer under the tag ``sha256-HEX.sig``.
 
-    The tag of attestations has the suffix ``att``.
+    For an attestation, pass ``att`` as the ``suffix`` of the tag.
     """
     layer = {**_push_blob(repository, payload, kind), "annotations": dict(annotations)}
     _change_tag(
@@ -203,7 +220,7 @@ def add_signature(
 
 
 def remove_signatures(repository: Repository, image: str, annotations: Mapping[str, str]) -> None:
-    """Remove what ``add_signature`` pushed with these annotations."""
+    """Remove the signatures and attestations that ``add_signature`` stored with these annotations."""
     for suffix in ("sig", "att"):
         write = partial(_signed_manifest, repository)
         _change_tag(repository, f"{_tag(image)}.{suffix}", "layers", write, remove=annotations)

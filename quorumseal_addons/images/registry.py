@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Read and write a repository of a registry (OCI distribution 1.1); check all bytes by their digests."""
+"""A client for OCI registries (distribution specification 1.1).
+
+The registry is not trusted. Content that is requested by digest is checked against that digest. Redirects
+are restricted to prevent server-side request forgery (SSRF), and do not forward credentials to other hosts.
+"""
 
 import hashlib
 import re
@@ -41,7 +45,7 @@ _TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
 _MAX_SILENT_SECONDS: Final = 5.0
 _MIN_BYTES_PER_SECOND: Final = 1 << 20
-"""For layers: people wait for a download, but not for a registry that dawdles."""
+"""A layer download may take a long time in total, but is aborted if it is slower than this rate."""
 _HUB: Final = {"docker.io": "registry-1.docker.io"}
 _CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
 _LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
@@ -51,11 +55,12 @@ _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
 _MAX_REDIRECTS: Final = 5
 _MAX_PAGES: Final = 100
 MAX_LIST_BYTES: Final = 16 << 20
-"""For the list of attachments: one with the longest annotations that a registry accepts hides no other."""
+"""The size limit for a referrers list. It is large enough that a single attachment with the longest
+annotations that a registry accepts cannot prevent the other attachments from being read."""
 
 
 class FetchedManifest(Frozen):
-    """A manifest or an index, byte for byte."""
+    """The exact bytes of a manifest or an image index, with its media type."""
 
     data: bytes
     media_type: str
@@ -65,33 +70,38 @@ class FetchedManifest(Frozen):
         return digest_of(self.data)
 
     def read(self) -> dict[str, Any]:
+        """Parse the manifest or index as a JSON object."""
         return read_manifest(self.data, self.media_type)
 
 
 class Allowlist(Frozen):
-    """The addresses that the owner of this machine allows requests to lead to.
+    """The URL prefixes that this computer's owner allows the registry client to contact.
 
-    A requester chooses the address of an image. Without this list, they could make other people's machines
-    call hosts that they cannot reach themselves (server-side request forgery, or SSRF).
+    A requester chooses the reference of an image. Without this list, a requester could make other people's
+    computers contact hosts that the requester cannot reach directly (server-side request forgery, or SSRF).
     """
 
     prefixes: tuple[str, ...]
     """``oci://HOST/PATH`` allows repositories. ``https://HOST/PATH`` allows an internal server to which
-    a registry refers its clients for tokens or layers."""
+    a registry redirects its clients for tokens or layers."""
     advice: str = 'If you trust it, add "{url}" to fetch in your agent.toml.'
-    """How to allow an address, which it can name as ``{url}``, or without its scheme as ``{place}``."""
+    """A template that tells the user how to allow a URL. ``{place}`` is ``{url}`` without the scheme."""
 
     def explain_error(self, reason: str, url: str) -> ImageError:
+        """Return the error for a URL that is not on the allowlist, with advice on how to allow it."""
         advice = self.advice.format(url=url, place=url.partition("://")[2])
         return ImageError("image.not_allowed", reason, advice)
 
 
 class Repository:
-    """A repository of images in a registry.  It uses the login of the user who runs the command.
+    """A client for one repository in a registry, which logs in with the current user's credentials.
 
-    All calls together may take ``seconds`` from now on. The repository must be on the ``allowlist``, and its
-    registry can refer the client only to public servers or to those on the list. Pass None only if the user
-    of this machine typed the reference.
+    Args:
+        allowlist: The repository must be on this list, and the registry can redirect the client only to
+            public servers or to servers on the list. Pass None only if the local user typed the reference.
+        push: Whether to request write access when logging in.
+        login: Returns the credentials for a registry host.
+        seconds: The time budget for all requests together, which starts when the client is created.
     """
 
     def __init__(
@@ -119,7 +129,7 @@ class Repository:
         return f"{self.host}/{self.name}"
 
     def find_manifest(self, wanted: str) -> FetchedManifest | None:
-        """Return the manifest or index of a tag or digest, or None if there is none."""
+        """Return the manifest or index for a tag or digest, or None if the repository does not have it."""
         response = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
         if response.status == _MISSING:
             return None
@@ -131,22 +141,27 @@ class Repository:
         return found
 
     def fetch_manifest(self, wanted: str) -> FetchedManifest:
+        """Return the manifest or index for a tag or digest. Raise ``ImageError`` if it does not exist."""
         found = self.find_manifest(wanted)
         if found is None:
             raise ImageError("image.unknown", f"{self} has no image {wanted}")
         return found
 
     def fetch_blob(self, digest: str) -> bytes:
-        """Return a short blob, such as a configuration."""
+        """Download a small blob, such as an image configuration, and check it against its digest."""
         response = self._call("GET", f"blobs/{digest}")
         if response.status == _MISSING:
-            raise ImageError("image.unknown", f"{self} does not have {digest}, which its image names")
+            raise ImageError("image.unknown", f"{self} is missing the blob {digest}, which the image needs")
         self._check_status(response, _OK)
         self._check_digest(response.body, digest)
         return response.body
 
     def copy_layer(self, digest: str, size: int, write: Callable[[bytes], object]) -> None:
-        """Write a layer piece by piece; refuse other bytes, after they were written."""
+        """Stream a layer to ``write`` in chunks.
+
+        The digest and size are checked only after the last chunk. If this method raises an error, the caller
+        must discard everything that was written.
+        """
         hashed, written = hashlib.sha256(), 0
 
         def copy(piece: bytes) -> None:
@@ -158,9 +173,10 @@ class Repository:
         response = self._call("GET", f"blobs/{digest}", most_bytes=size, write=copy)
         self._check_status(response, _OK)
         if f"sha256:{hashed.hexdigest()}" != digest or written != size:
-            raise ImageError("image.other_bytes", f"{self} sent other bytes than those of {digest}")
+            raise ImageError("image.other_bytes", f"{self} sent content that does not match {digest}")
 
     def push_blob(self, data: bytes) -> str:
+        """Upload a blob unless the repository already has it, and return its digest."""
         digest = digest_of(data)
         if self._call("HEAD", f"blobs/{digest}").status == _OK:
             return digest
@@ -172,25 +188,27 @@ class Repository:
         return digest
 
     def push_manifest(self, wanted: str, document: FetchedManifest) -> HttpResponse:
+        """Upload a manifest or index under the tag or digest ``wanted``."""
         put = self._call("PUT", f"manifests/{wanted}", {"Content-Type": document.media_type}, document.data)
         return self._check_status(put, _CREATED)
 
     def delete_manifest(self, digest: str) -> None:
-        """Delete a manifest, and look whether it is gone; many registries refuse that."""
+        """Delete a manifest, and check that it is gone, because many registries do not allow deletion."""
         response = self._call("DELETE", f"manifests/{digest}")
         if self.find_manifest(digest) is not None:
             raise ImageError(
                 "image.kept",
-                f"{self} does not delete {digest} (status {response.status})",
-                "Allow deletion there, or delete it with the registry's own tools.",
+                f"{self} did not delete {digest} (HTTP status {response.status})",
+                "Enable deletion in the registry, or delete the manifest with the registry's own tools.",
             )
 
     def referrers(self, digest: str, artifact_type: str) -> list[dict[str, Any]] | None:
-        """Return the manifests that refer to a digest, or None if the registry has no such list."""
+        """List the manifests that refer to ``digest``. Return None if the registry has no referrers API."""
         place, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
         for _ in range(_MAX_PAGES):
             response = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
-            if response.status not in _NO_SUCH_CALL:  # it may have a list: approvals in there would stay
+            # Other errors must not be mistaken for a missing API, or a withdrawal would leave approvals behind.
+            if response.status not in _NO_SUCH_CALL:
                 self._check_status(response, _OK)
             if response.status != _OK or not response.headers.get("content-type", "").startswith(INDEX):
                 return None
@@ -202,7 +220,7 @@ class Repository:
             if more is None:
                 return found
             place = more[1]
-        raise ImageError("image.malformed", f"{self} never comes to the end of what refers to {digest}")
+        raise ImageError("image.malformed", f"{self} returned too long a list of referrers for {digest}")
 
     @property
     def _base(self) -> str:
@@ -219,11 +237,14 @@ class Repository:
         most_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpResponse:
-        """Call the registry, and log in if it asks for it; ``write`` gets the body of a good answer."""
+        """Send a request to the registry. If the registry requires authentication, log in and retry once.
+
+        If ``write`` is given, the body of a successful response is streamed to it.
+        """
         url = self._join(self._base, place)
         response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
         if response.status == _UNAUTHORISED:
-            if method == "DELETE":  # not before: some refuse a login that asks for more than they know
+            if method == "DELETE":  # Request this scope only now, since some registries reject unknown scopes.
                 self._actions = "pull,push,delete"
             self._authorization = self._log_in(response.headers.get("www-authenticate", ""))
             response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
@@ -238,21 +259,19 @@ class Repository:
         most_bytes: int,
         write: Callable[[bytes], object] | None,
     ) -> HttpResponse:
-        """Call, and follow redirects.  Only the registry itself gets the login."""
+        """Send a request and follow its redirects. Only the registry's own origin receives credentials."""
         for _ in range(_MAX_REDIRECTS):
             address = self._address(url)
             own = {"Authorization": self._authorization} if self._authorization else {}
             said = {**headers, **(own if self._is_own(address) else {})}
             response = self._send(method, address, said, body, most_bytes, write)
             if response.status == _UNAUTHORISED and not self._is_own(address):
-                raise ImageError(
-                    "image.unreachable",
-                    f"{self.host} leads to {address.host}, which asks for a login, and gets none",
-                )
+                reason = f"{self.host} redirected to {address.host}, which requires its own credentials"
+                raise ImageError("image.unreachable", reason)
             if response.status not in REDIRECTS or method not in ("GET", "HEAD"):
                 return response
             url = self._join(url, response.headers.get("location", ""))
-        raise ImageError("image.unreachable", f"{self.host} sends its readers round in circles")
+        raise ImageError("image.unreachable", f"{self.host} redirected the request too many times")
 
     def _send(
         self,
@@ -276,27 +295,25 @@ class Repository:
                 for piece in pieces if response.status == _OK else ():
                     most_bytes -= len(piece)
                     if most_bytes < 0:
-                        raise HttpRequestError("it sends more bytes than the image says")
+                        raise HttpRequestError("the layer is larger than the image's manifest declares")
                     write(piece)
             return response
         except HttpRequestError as reason:
-            raise ImageError(
-                "image.unreachable", f"{url.host} does not answer as a registry: {reason}"
-            ) from None
+            raise ImageError("image.unreachable", f"the request to {url.host} failed: {reason}") from None
 
     def _join(self, base: str, place: str) -> str:
         try:
             return urljoin(base, place)
         except ValueError:
-            raise ImageError("image.unreachable", f"{self.host} leads to no address") from None
+            raise ImageError("image.unreachable", f"{self.host} returned an invalid URL") from None
 
     def _address(self, url: str) -> HttpUrl:
         try:
             address = read_http_address(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
         except ValueError as reason:
-            raise ImageError("image.unreachable", f"{self.host} leads to no address: {reason}") from None
+            raise ImageError("image.unreachable", f"{self.host} returned an invalid URL: {reason}") from None
         if not (address.secure or (self._local and _LOCAL.fullmatch(address.authority))):
-            raise ImageError("image.unreachable", f"{self.host} leads to {address.host}, which is not https")
+            raise ImageError("image.unreachable", f"{self.host} redirected to {address.host} without https")
         return address
 
     def _is_own(self, url: HttpUrl) -> bool:
@@ -304,21 +321,23 @@ class Repository:
         return (url.secure, url.host, url.port) == (own.secure, own.host, own.port)
 
     def _check_address(self, server: HttpUrl, ip: str) -> None:
-        """Refuse an IP address of the registry, or of a server to which the registry has referred us.
+        """Check an IP address before connecting to the registry or to a server that the registry names.
 
-        This machine's own and link-local addresses are refused unless the registry is called ``localhost``.
+        To prevent SSRF, link-local and multicast addresses are rejected. So are this computer's own
+        addresses, unless the reference names a loopback host such as ``localhost``. If there is an allowlist,
+        any other internal server except the registry itself must be on that list.
         """
         if is_forbidden(ip) and not (self._local and is_own_address(ip)):
-            raise HttpRequestError(f"its name means {ip}, which is this machine or its own link")
+            raise HttpRequestError(f"the host resolves to {ip}, a local, link-local, or multicast address")
         if self._allowlist is None or self._is_own(server) or is_public_address(ip):
             return
         origin = f"{'https' if server.secure else 'http'}://{server.authority}"
         if not is_allowed(origin + server.target.partition("?")[0], self._allowlist.prefixes):
-            reason = f"{self.host} refers to {server.authority}, an internal host that was not contacted"
+            reason = f"{self.host} redirected to {server.authority}, an internal host that was not contacted"
             raise self._allowlist.explain_error(reason, origin)
 
     def _log_in(self, challenge: str) -> str:
-        """Return the Authorization header for a registry that asks for a login."""
+        """Answer a ``WWW-Authenticate`` challenge, and return the value for the ``Authorization`` header."""
         scheme, _, rest = challenge.partition(" ")
         credentials, asked = self._login(self.host), dict(_CHALLENGE.findall(rest))
         basic = f"{credentials.user}:{credentials.password}" if credentials and credentials.user else ""
@@ -358,17 +377,17 @@ class Repository:
         if response.status in (_UNAUTHORISED, _FORBIDDEN):
             raise self._login_refused()
         if response.status != status:
-            raise ImageError("image.unreachable", f"{self} answers with status {response.status}")
+            raise ImageError("image.unreachable", f"{self} returned HTTP status {response.status}")
         return response
 
     def _login_refused(self) -> ImageError:
         may = "change" if "push" in self._actions else "read"
         return ImageError(
             "image.login",
-            f"{self.host} does not let you {may} {self.name}",
-            f"Log in as the other tools do: docker login {self.host}, or podman login {self.host}.",
+            f"{self.host} denied permission to {may} {self.name}",
+            f'Log in with "docker login {self.host}" or "podman login {self.host}".',
         )
 
     def _check_digest(self, data: bytes, wanted: str) -> None:
         if wanted.startswith("sha256:") and digest_of(data) != wanted:
-            raise ImageError("image.other_bytes", f"{self} sent other bytes than those of {wanted}")
+            raise ImageError("image.other_bytes", f"{self} sent content that does not match {wanted}")

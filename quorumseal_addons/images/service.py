@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service for the table ``[images]``."""
+"""The coordinator service that publishes to container registries, as configured under ``[images]``."""
 
 import threading
 
@@ -8,6 +8,7 @@ from quorumseal.system.settings import reading_settings
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Run both registry exporters until ``stop`` is set. Return immediately if no registry is configured."""
     with reading_settings(host.settings_file, "images") as fields:
         prefixes = fields.texts("registries") if "registries" in fields else []
     if prefixes:

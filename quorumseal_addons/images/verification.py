@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal verify --image``: an image, by the bundle that its registry keeps beside it."""
+"""Implements ``quorumseal verify --image``, which verifies an image with the bundle in its registry."""
 
 import re
 from collections.abc import Iterable
@@ -24,12 +24,16 @@ from quorumseal_addons.images.registry import Repository
 
 BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
 MAX_VERIFICATION_SECONDS: Final = 20.0
-"""For all that a registry is asked about one image."""
+"""The time budget for all registry requests about one image."""
 _IN_REGISTRY: Final = "the bundle in the registry"
 
 
 def judge_image(address: str, trust_context: TrustContext, options: VerifyOptions) -> VerificationResult:
-    """Each person who may push can attach anything, so each bundle is judged alone."""
+    """Verify that the image reference ``address`` belongs to an approved release.
+
+    Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
+    separately, and the first bundle that passes is used. If ``options.bundle`` is set, only that file is used.
+    """
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
     digest = repository.fetch_manifest(reference.wanted).digest
@@ -39,14 +43,14 @@ def judge_image(address: str, trust_context: TrustContext, options: VerifyOption
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
     error: UserFacingError = ImageError(
         "bundle.missing",
-        "its registry has no bundle for it",
-        "It may never have been released, or was revoked. If you have its bundle, name it with --bundle.",
+        "no bundle for it was found in its registry",
+        "The image may be unreleased or revoked. If you have its bundle, specify the file with --bundle.",
     )
     for data in bundles:
         try:
             return _judge_by(data, address, digest, trust_context, options)
         except UserFacingError as refused:
-            # Rubbish beside a bundle must not hide that its release is revoked.
+            # An invalid attachment must not hide the error that says that the release was revoked.
             error = error if error.code.startswith("release.") else refused
     raise error
 
@@ -94,7 +98,11 @@ def _judge_by(
 def _match(
     request: Request, asked: ImageReference, digest: str, *, renamed: bool
 ) -> tuple[RequestedImage, Subject]:
-    """Names count as those of files do: one image must not pass for another, nor an old one for a new one."""
+    """Return the approved image and the subject that have ``digest``.
+
+    Unless ``renamed`` is set, the repository name and tag must also match. This prevents an attacker from
+    serving one approved image under the name of another, or an old image under a newer version's tag.
+    """
     release = f"{request.product} {request.version}"
     images = [(image, found) for image in images_in(request.artifacts) if (found := find_reference(image))]
     alike = [image for image in images if _last_part(image[1]) == _last_part(asked)]
@@ -115,13 +123,20 @@ def _last_part(reference: ImageReference) -> str:
 
 
 def _likeness(asked: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
-    """As in rule A, the longest end counts: a mirror has a prefix of its own."""
+    """Return a sort key that ranks how closely a reference matches an approved reference.
+
+    As in rule A, the longest matching path suffix wins, because a mirror adds its own prefix.
+    """
     is_end = f"/{asked.repository}".endswith(f"/{approved.repository}")
     return asked.place == approved.place, len(approved.repository) * is_end, asked.tag == approved.tag
 
 
 def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
-    """Whether a tag promises no other version: ``1.0`` and ``release-1.0`` fit 1.0.3, ``latest`` fits any."""
+    """Return whether a tag is consistent with the release's version.
+
+    For version 1.0.3, the tags ``1.0`` and ``release-1.0`` are consistent. A tag without digits, such as
+    ``latest``, is consistent with every version.
+    """
     if tag == approved_tag or not re.search("[0-9]", tag):
         return True
     said, right = (re.sub("^[^0-9]*", "", text) for text in (tag, version))

@@ -1,15 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release key signs what a whole quorum approved, for tools that know one key and no quorum.
+"""Signs approved releases with a release key, for tools that can verify one key but not a quorum.
 
-``signatures`` says what is signed, in the formats of ``openpgp``, ``openssh`` and ``attestations``;
-``permission`` says when.  The coordinator's ``service`` sees to the ``delivery``: it puts ``questions`` to
-the key's ``machine``, which answers by ``sign_command``, and neither trusts the other.  ``policy_updates``
-keeps that machine informed of the active policy.  ``create_command`` makes a key, and ends with the
-``consumer_lines``.  ``shares`` is a key that no one machine has.
-``copies`` lets stock signers put their own signatures into the files.
+Tools such as GPG, OpenSSH, and cosign expect a single signature. A release key provides that signature, but
+only for a release that has all of its required approvals. ``signing_conditions`` decides when the key may
+sign. ``signatures`` derives what is signed from the release request, in the formats that ``openpgp``,
+``openssh``, and ``attestations`` implement.
+
+The key is kept on a computer called the signing host, which should be separate from the coordinator.
+``create_command`` sets up that host, and prints the ``verify_instructions`` for consumers. On the
+coordinator, ``service`` runs ``delivery``, which requests signatures over the ``signing_protocol`` and
+publishes them. On the signing host, ``sign_command`` passes each request to ``signing_host``. Neither side
+trusts the other: the host verifies the release, and the coordinator verifies the signatures.
+``policy_updates`` keeps the host informed of the active policy.
+
+Two subpackages extend this design. ``threshold`` splits the key among several agents, so that no single
+computer has the key. ``platform_signing`` runs tools such as jsign and rpmsign, which embed their own
+signatures in the approved files.
 """
 
 from typing import Final
 
 DIRECTORY: Final = "signatures"
-"""Beside a bundle."""
+"""The suffix of the directory ``PRODUCT@VERSION.signatures``, which is published next to the bundle."""

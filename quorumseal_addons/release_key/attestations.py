@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a release key says for cosign, podman and slsa-verifier."""
+"""Builds the attestations and image signatures that cosign, podman, and slsa-verifier verify."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -17,17 +17,18 @@ from quorumseal.rules.images import digest_text, images_in
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
 RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"
-"""A type of its own, because a file can have the bytes of an image's manifest."""
+"""Images have their own predicate type, so that a file with a manifest's bytes cannot pass as an image."""
 VERIFICATION_SUMMARY: Final = "https://slsa.dev/verification_summary/v1"
 LEVEL: Final = "QUORUM_APPROVED"
 
 
 def attest_files(organisation: str, request: Request, files: Sequence[Subject], key: PrivateKey) -> bytes:
+    """Return a Sigstore bundle in which the release key attests that ``files`` belong to the release."""
     return _attest(RELEASED_FILES, organisation, request, files, key)
 
 
 def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[JsonValue]:
-    """Return what belongs into the registry of each image."""
+    """Return the attestation and the signatures to attach to each of the release's images in its registry."""
     return [
         {
             "uri": image.uri,
@@ -42,7 +43,7 @@ def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[Js
 
 
 def summarise(organisation: str, request: Request, key: PrivateKey) -> bytes:
-    """Return a verification summary by SLSA 1.1, whose verifier is the organization's quorum."""
+    """Return a signed SLSA 1.1 verification summary (VSA) that names the organization as the verifier."""
     predicate: JsonValue = {
         "verifier": {"id": verifier_id(organisation)},
         "resourceUri": f"pkg:generic/{organisation}/{request.product}@{quote(request.version)}",
@@ -51,12 +52,13 @@ def summarise(organisation: str, request: Request, key: PrivateKey) -> bytes:
         "verifiedLevels": [LEVEL],
     }
     envelope = _sign(VERIFICATION_SUMMARY, request.artifacts, predicate, key)
-    # As with Sigstore, a signature is passed over unless its keyid is OpenSSH's fingerprint.
+    # Like Sigstore, slsa-verifier ignores a signature unless its keyid is the key's OpenSSH fingerprint.
     renamed = Signature(keyid=key.public.fingerprint, sig=envelope.signatures[0].sig)
     return canonical_json(replace(envelope, signatures=(renamed,)).to_json()) + b"\n"
 
 
 def verifier_id(organisation: str) -> str:
+    """Return the URI that identifies the organization as the verifier in a SLSA verification summary."""
     return f"urn:quorumseal:{organisation}"
 
 
@@ -79,7 +81,10 @@ def _sign(kind: str, subjects: Sequence[Subject], predicate: JsonValue, key: Pri
 
 
 def _sign_simply(address: str, digest: str, key: PrivateKey) -> JsonValue:
-    """podman checks the platform that it pulls, and wants the image's name with its tag."""
+    """Sign an image digest in the "simple signing" format.
+
+    podman verifies the digest of the platform that it pulls, and expects the image name to include the tag.
+    """
     critical: JsonValue = {
         "identity": {"docker-reference": address},
         "image": {"docker-manifest-digest": digest},

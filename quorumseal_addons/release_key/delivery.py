@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Has each release that stands signed, and publishes only what follows from its request."""
+"""Obtains the release key's signatures for each valid release, and publishes them next to the bundle.
+
+The coordinator builds the published files itself from the release request, and verifies each signature that
+goes into them. A compromised signing host therefore cannot make the coordinator publish other content.
+"""
 
 import logging
 import threading
@@ -27,14 +31,20 @@ from quorumseal_addons.release_key.signing_protocol import SignRequest, ask, rea
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
 _MISSED_FOR: Final = timedelta(days=7)
-"""So long it is a trouble that a release can get no signature.  A new key meets many older ones."""
+"""How long after its approval a release that no longer meets the quorum is reported as a failure.
+
+After this period, the release is only logged and skipped, because a new key encounters many old releases.
+"""
 
 
 def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
-    publish_beside(host, DIRECTORY, partial(make_files, host, keeper=key_manager), stop, edition=edition_of)
+    """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
+    make = partial(make_files, host, key_manager=key_manager)
+    publish_beside(host, DIRECTORY, make, stop, edition=edition_of)
 
 
 def edition_of(state: LogState, ceremony_state: CeremonyState) -> str:
+    """Return the ID of the product's release key. When this ID changes, the release is signed again."""
     key = find_release_key(state.policy, ceremony_state.request.product)
     return "" if key is None else key.id
 
@@ -42,6 +52,10 @@ def edition_of(state: LogState, ceremony_state: CeremonyState) -> str:
 def make_files(
     host: SubscriberHost, ceremony_state: CeremonyState, key_manager: ThresholdKeyManager | None = None
 ) -> Mapping[str, bytes]:
+    """Have a release signed, and return the files to publish, by name.
+
+    The result is empty if the product has no release key, or if an old release no longer meets the quorum.
+    """
     with host.log() as (state, _):
         organisation, key = (
             state.root.organisation,
@@ -54,7 +68,7 @@ def make_files(
     except UserFacingError as error:
         if error.code != OUTDATED or host.now() < ceremony_state.chain[-1].entry.at + _MISSED_FOR:
             raise
-        logging.getLogger(DIRECTORY).warning("%s, so it gets no signature", error.reason)
+        logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
     messages, holders = (
         messages_of(organisation, ceremony_state.request, key),
@@ -74,7 +88,7 @@ def make_files(
 def _sign(
     host: SubscriberHost, ceremony_state: CeremonyState, messages: tuple[bytes, ...]
 ) -> Mapping[bytes, bytes]:
-    """Return the signatures, unverified."""
+    """Request signatures from the signing host, and return them by message without verifying them."""
     command = read_command(host.settings_file, ceremony_state.request.product)
     _require_fresh_status(host)
     published = host.published(ceremony_state.request.digest)
@@ -83,13 +97,16 @@ def _sign(
 
 
 def _require_fresh_status(host: SubscriberHost) -> None:
-    """The daily status entry is too old for the key's machine, if that was away or a witness came late."""
+    """Request a new status entry and raise an error, unless a recent status entry has been witnessed.
+
+    The signing host rejects a status that is older than ``MAX_STATUS_AGE``. The daily status entry can be too
+    old if the host was unreachable for a while, or if a witness cosigned late.
+    """
     with host.log() as (state, history):
         found = find_witnessed_status(state, history)
     since = host.now() - MAX_STATUS_AGE * 0.75
     if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
         host.renew_status(MAX_STATUS_AGE / 2)
-        reason = "The release key waits until witnesses have seen the log as it is now"
-        raise UserFacingError(
-            "release_key.waiting", reason, "A witness runs:", command="quorumseal agent run --once"
-        )
+        reason = "The release key cannot sign until the witnesses have cosigned the current log"
+        next_step = "Ask a witness to run:"
+        raise UserFacingError("release_key.waiting", reason, next_step, command="quorumseal agent run --once")

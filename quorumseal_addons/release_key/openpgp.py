@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""OpenPGP files by a key that knows only its own signatures, for gpg (RFC 4880, version 4)."""
+"""Writes OpenPGP certificates and signatures for GPG (RFC 4880, version 4).
+
+The packets are built here, so that any key that makes plain Ed25519 or ECDSA signatures can be used.
+"""
 
 import hashlib
 from base64 import b64encode
@@ -11,7 +14,10 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
 from quorumseal_addons.release_key.openssh import ecdsa_numbers
 
 _KEY_TIME: Final = (1_767_225_600).to_bytes(4)
-"""The first of January 2026, for all keys: a fingerprint covers it, and must follow from the key alone."""
+"""The creation time of every key, January 1, 2026.
+
+An OpenPGP fingerprint covers the creation time. A fixed time makes the fingerprint depend only on the key.
+"""
 _PUBLIC_KEY, _USER_ID, _SIGNATURE = 6, 13, 2
 _OF_BYTES, _OF_USER_ID = 0x00, 0x13
 _SHA256: Final = 8
@@ -20,11 +26,11 @@ _ALGORITHMS: Final = {
     Scheme.ED25519: (22, bytes.fromhex("092b06010401da470f01"), b"\x40"),
     Scheme.ECDSA_P256: (19, bytes.fromhex("082a8648ce3d030107"), b""),
 }
-"""Number and curve of each algorithm, and what stands before its point."""
+"""For each scheme: the OpenPGP algorithm ID, the encoded curve OID, and the prefix of the public point."""
 
 
 def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
-    """Return the public key as ``gpg --import`` reads it, under a name that the key itself signs."""
+    """Return a self-signed OpenPGP certificate with the user ID ``name``, for ``gpg --import``."""
     public, user = _public_key(key.public), name.encode()
     signed = b"\x99" + len(public).to_bytes(2) + public + b"\xb4" + len(user).to_bytes(4) + user
     made = _sign(signed, key, _OF_USER_ID, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
@@ -32,7 +38,7 @@ def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
 
 
 def openpgp_signature(message: bytes, key: PrivateKey, at: datetime) -> bytes:
-    """Return a signature file for ``gpg --verify``."""
+    """Return a detached, ASCII-armored signature of ``message`` for ``gpg --verify``."""
     return _armour("SIGNATURE", _sign(message, key, _OF_BYTES, _seconds(at)))
 
 
@@ -41,14 +47,14 @@ def openpgp_fingerprint(key: PublicKey) -> str:
 
 
 def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, more: bytes = b"") -> bytes:
-    """Return a signature packet (section 5.2.3)."""
+    """Return a signature packet (RFC 4880, section 5.2.3)."""
     fingerprint = _fingerprint(key.public)
     about = _subpacket(2, at) + _subpacket(16, fingerprint[-8:]) + _subpacket(33, b"\4" + fingerprint) + more
     algorithm = _ALGORITHMS[key.public.scheme][0]
     head = bytes([4, kind, algorithm, _SHA256]) + len(about).to_bytes(2) + about
     signed = message + head + b"\4\xff" + len(head).to_bytes(4)
     digest = hashlib.sha256(signed).digest()
-    if key.public.scheme is Scheme.ED25519:  # it signs the digest; ECDSA makes the same digest itself
+    if key.public.scheme is Scheme.ED25519:  # Ed25519 signs the digest. ECDSA hashes the message itself.
         made = key.sign(digest)
         numbers = made[:32], made[32:]
     else:
@@ -71,6 +77,7 @@ def _seconds(at: datetime) -> bytes:
 
 
 def _number(digits: bytes) -> bytes:
+    """Encode a big-endian number as an OpenPGP multiprecision integer (MPI)."""
     number = int.from_bytes(digits)
     return number.bit_length().to_bytes(2) + number.to_bytes((number.bit_length() + 7) // 8)
 
@@ -84,7 +91,7 @@ def _packet(tag: int, content: bytes) -> bytes:
 
 
 def _armour(label: str, packets: bytes) -> bytes:
-    """Return packets as text; gpg wants the checksum, which newer programs ignore (section 6.1)."""
+    """Encode packets in ASCII armor, with the checksum that GPG expects (RFC 4880, section 6.1)."""
     begin, *lines, end, _ = write_pem(f"PGP {label}", packets).split(b"\n")
     check = b"=" + b64encode(_crc24(packets).to_bytes(3))
     return b"\n".join([begin, b"", *lines, check, end, b""])

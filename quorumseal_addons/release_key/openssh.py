@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files for ``ssh-keygen -Y verify`` (OpenSSH, PROTOCOL.sshsig)."""
+"""Writes the files that ``ssh-keygen -Y verify`` reads, as specified in OpenSSH's PROTOCOL.sshsig."""
 
 from typing import Final
 
@@ -11,6 +11,7 @@ NAMESPACE: Final = "file"
 
 
 def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
+    """Return a detached, ASCII-armored OpenSSH signature of ``message`` in the ``file`` namespace."""
     made = key.sign(signed_by_openssh(message, NAMESPACE))
     if key.public.scheme is Scheme.ECDSA_P256:
         made = b"".join(map(ssh_string, ecdsa_numbers(made)))
@@ -19,11 +20,14 @@ def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
 
 
 def allowed_signer(key: PublicKey, name: str) -> bytes:
-    """Return the file that says whose signatures are accepted."""
+    """Return an OpenSSH allowed signers file that accepts ``key`` for the identity ``name``."""
     return f'{name} namespaces="{NAMESPACE}" {key.ssh_line}\n'.encode()
 
 
 def ecdsa_numbers(signature: bytes) -> tuple[bytes, bytes]:
-    """Return r and s of a verified P-256 signature.  In its DER, each length is one byte."""
+    """Return r and s from a DER-encoded P-256 signature.
+
+    The signature must be known to be well formed, because each DER length is assumed to be one byte.
+    """
     end_of_r = 4 + signature[3]
     return signature[4:end_of_r], signature[end_of_r + 2 :]

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps the machines that hold release keys informed of the active policy.
+"""Keeps the signing hosts, which are the computers that hold release keys, informed of the active policy.
 
-Such a machine has no copy of the log.  Until it receives a new policy, it still trusts the people and keys
-that the policy removed.  The coordinator therefore sends every new policy at once, without waiting for a
-release or a witness.  The machine verifies the policy against its pinned root, stores it, and answers with a
-receipt that the release key signs.  Agents verify that receipt themselves, so a hostile coordinator can
-withhold a policy, but cannot claim that it was delivered.
+A signing host has no copy of the log. Until it receives a new policy, it still trusts the people and keys
+that the policy removed. The coordinator therefore sends every new policy immediately, without waiting for a
+release or a witness. The host verifies the policy against its pinned root of trust, stores it, and responds
+with a receipt that the release key signs. Agents verify that receipt themselves, so a malicious coordinator
+can withhold a policy, but cannot claim that the policy was delivered.
 """
 
 import threading
@@ -38,7 +38,7 @@ _MAX_RECEIPTS: Final = 1000
 
 
 class PolicyReceipt(Predicate, kw_only=True):
-    """A release key's statement that its machine has stored a policy and refuses all older ones."""
+    """A release key's statement that its signing host has stored a policy and rejects all older policies."""
 
     TYPE = "https://quorumseal.dev/release-key-policy-receipt/v1"
 
@@ -46,21 +46,22 @@ class PolicyReceipt(Predicate, kw_only=True):
 
 
 class Receipts(JsonObject):
-    """The coordinator's unverified answer to an agent that asks which machines have a policy."""
+    """The coordinator's unverified response to an agent that asks which signing hosts have a policy."""
 
     receipts: Annotated[tuple[Envelope, ...], Bounds(0, _MAX_RECEIPTS)]
     is_sending: bool
-    """True until the coordinator has tried every machine once."""
+    """True until the coordinator has tried to send the policy to every signing host once."""
 
 
 def sign_receipt(policy: str, key: PrivateKey) -> Envelope:
+    """Return a signed receipt for the policy whose digest is ``policy``."""
     return sign_payload(write_payload(PolicyReceipt(policy=policy)), key)
 
 
 def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list[Key]:
     """Return the active policy's release keys that have not signed a receipt for that policy.
 
-    A key in shares needs no receipt, because its holders are agents that read the log themselves.
+    A threshold key needs no receipt, because its key share holders are agents that read the log themselves.
     """
     payload = write_payload(PolicyReceipt(policy=state.policy.digest))
     current = [receipt for receipt in receipts if receipt.payload == payload]
@@ -73,13 +74,15 @@ def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list
 def fetch_unconfirmed_keys(
     call_add_on: Callable[[str, bytes], bytes], state: LogState, *, wait_seconds: float
 ) -> list[Key]:
-    """Ask the coordinator for receipts, and return the keys that lack one.  This runs in an agent.
+    """Fetch the policy receipts from the coordinator, and return the release keys that have no valid receipt.
+
+    This function runs in an agent.
 
     Args:
-        wait_seconds: How long to wait while the coordinator says that it is still sending the policy.
+        wait_seconds: How long to wait while the coordinator reports that it is still sending the policy.
     """
     unconfirmed, deadline = find_unconfirmed_keys(state, ()), time.monotonic() + wait_seconds
-    with suppress(QuorumsealError):  # A missing or unreadable answer confirms nothing.
+    with suppress(QuorumsealError):  # If the response is missing or unreadable, the keys stay unconfirmed.
         while unconfirmed:
             answer = read_object(call_add_on(RECEIPTS_CALL, state.policy.digest.encode()), Receipts)
             unconfirmed = find_unconfirmed_keys(state, answer.receipts)
@@ -90,32 +93,31 @@ def fetch_unconfirmed_keys(
 
 
 class PolicySender:
-    """Sends the active policy through every configured command until each has returned a receipt.
+    """Sends the active policy to every configured signing host until each host has returned a receipt.
 
-    That includes the machine of a key that the policy no longer lists, which must stop signing.  Receipts
-    are kept only in memory, so a restarted coordinator sends the policy again, which is idempotent.
+    This includes the host of a key that the policy no longer lists, because that host must stop signing.
+    Receipts are kept only in memory, so a restarted coordinator sends the policy again, which is idempotent.
     """
 
     def __init__(self, host: SubscriberHost) -> None:
         self._host = host
         self._progress: tuple[str, Mapping[Sequence[str], Envelope]] = ("", {})
-        """The last policy that was tried, and its receipts by command.  Other threads read this."""
+        """The digest of the last policy that was sent, and its receipts by command. RPC threads read this."""
         host.answer_calls(RECEIPTS_CALL, self._answer)
 
     def follow(self, stop: threading.Event) -> None:
-        """Send each new policy within a second, and repeat a failed attempt after a pause."""
+        """Send each new policy within a second, and retry failed attempts, until ``stop`` is set."""
         retry_at = 0.0
         while not stop.is_set():
-            with suppress(
-                QuorumsealError
-            ):  # The database is unavailable, which the coordinator reports itself.
+            # An error here means that the database is unavailable, which the coordinator already reports.
+            with suppress(QuorumsealError):
                 if self._host.is_serving and (self._has_new_policy() or time.monotonic() >= retry_at):
                     self.send()
                     retry_at = time.monotonic() + RETRY_SECONDS
             stop.wait(WAIT_SECONDS)
 
     def send(self) -> None:
-        """Try each machine that lacks the active policy once, and report a failure to ``doctor``."""
+        """Send the active policy once to each host that has not confirmed it. ``doctor`` shows failures."""
         with self._host.log() as (state, history):
             update = PolicyUpdate(signed=load_policy(history, state.policy.digest).signed)
         tried, earlier = self._progress
@@ -132,8 +134,8 @@ class PolicySender:
             if failures:
                 raise _not_confirmed(failures[0].reason, failures[0].next_step)
             if unconfirmed := find_unconfirmed_keys(state, receipts.values()):
-                cause = f"No command under [{TABLE}] in coordinator.toml has {fingerprint(unconfirmed[0])}"
-                raise _not_confirmed(cause, "Add the lines that release-key create printed.")
+                cause = f"No command under [{TABLE}] in coordinator.toml uses {fingerprint(unconfirmed[0])}"
+                raise _not_confirmed(cause, 'Add the settings that "quorumseal release-key create" printed.')
         self._progress = state.policy.digest, receipts
 
     def _has_new_policy(self) -> bool:
@@ -147,5 +149,5 @@ class PolicySender:
 
 
 def _not_confirmed(cause: str, next_step: str) -> UserFacingError:
-    reason = f"A machine has not confirmed the active policy, and may still trust removed keys. {cause}"
+    reason = f"A signing host has not confirmed the active policy, and may still trust removed keys. {cause}"
     return UserFacingError("release_key.policy_unconfirmed", reason, next_step)

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service.  The policy switches it on, so a missing setting is said, and not overlooked."""
+"""The coordinator service that has releases signed with the release key.
+
+The service is enabled by a release key in the policy, not by a setting. If the ``[release_key]`` settings are
+missing, the coordinator therefore reports an error instead of silently publishing unsigned releases.
+"""
 
 import threading
 from contextlib import suppress
@@ -16,8 +20,9 @@ _PAUSE_SECONDS: Final = 1.0
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Manage threshold keys, send policy updates, and publish signatures until ``stop`` is set."""
     key_manager, policy_sender = ThresholdKeyManager(host), PolicySender(host)
-    with key_manager.running():  # a key in shares is made before any policy lists it
+    with key_manager.running():  # This starts first, because a threshold key exists before a policy lists it.
         while not _has_work(host):
             if stop.wait(_PAUSE_SECONDS):
                 return
@@ -29,8 +34,8 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
 
 
 def _has_work(host: SubscriberHost) -> bool:
-    """What a former key has signed must still be withdrawn."""
-    with suppress(QuorumsealError):  # not founded yet, or the database is away
+    """Return whether the policy has a release key, or a former key's signatures may need to be withdrawn."""
+    with suppress(QuorumsealError):  # The organization does not exist yet, or the database is unavailable.
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
         return has_key or host.get_value(DIRECTORY, AGENDA) is not None

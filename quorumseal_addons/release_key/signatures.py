@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a release key signs of a release, and the files that it makes.  All follows from the request.
+"""Derives from a release request the messages that a release key signs, and the files that are published.
 
-One key and a key in shares differ only in who turns ``messages_of`` into the signatures for ``files_of``.
+Signing has three steps. ``messages_of`` lists the messages, a signing host or a threshold key signs them, and
+``files_of`` assembles the files from the signatures. The messages depend only on the organization, the
+request, and the public key, so each party computes them itself instead of trusting another party's list.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -21,7 +23,7 @@ _ANY_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
 
 class _StandIn(Frozen, kw_only=False, eq=False):
-    """In the place of the key, which is elsewhere."""
+    """A substitute for a private key that is held elsewhere. It delegates signing to a callback."""
 
     public: PublicKey
     answer: Callable[[bytes], bytes]
@@ -31,7 +33,7 @@ class _StandIn(Frozen, kw_only=False, eq=False):
 
 
 def messages_of(organisation: str, request: Request, key: PublicKey) -> tuple[bytes, ...]:
-    """Return all that a key signs for a release, each once, and always in this order."""
+    """Return the distinct messages that a key signs for a release, in a deterministic order."""
     messages: dict[bytes, bytes] = {}
     stand_in = _StandIn(key, lambda message: messages.setdefault(message, _ANY_SIGNATURE))
     dict(_write(organisation, request, stand_in))
@@ -41,7 +43,11 @@ def messages_of(organisation: str, request: Request, key: PublicKey) -> tuple[by
 def files_of(
     organisation: str, request: Request, key: PublicKey, signatures: Mapping[bytes, bytes]
 ) -> dict[str, bytes]:
-    """Return the files by name; raise ``BadSignatureError`` if a message lacks the key's signature."""
+    """Return the files to publish for a release, by name, given a mapping from messages to signatures.
+
+    Raises:
+        BadSignatureError: The signature of a message is missing or was not made by ``key``.
+    """
 
     def look_up(message: bytes) -> bytes:
         key.verify(signatures.get(message, b""), message)
@@ -51,20 +57,25 @@ def files_of(
 
 
 def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
-    """Yield the key as each tool reads it."""
+    """Yield the file name and content of the public key in the PEM, OpenSSH, and OpenPGP formats."""
     yield "release-key.pem", key.public.to_pem()
     yield "release-key.ssh", allowed_signer(key.public, organisation)
     yield "release-key.asc", openpgp_certificate(key, f"{organisation} releases")
 
 
 def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
-    """The key never signs an artifact's own bytes: those could pass for any of these files (A10)."""
+    """Yield the name and content of each published file, signing with ``key``.
+
+    The key never signs the content of an artifact directly. Otherwise, an attacker could submit an artifact
+    that looks like one of these files, such as SHA256SUMS, and obtain a valid signature for it (A10).
+    """
     yield from public_files(organisation, key)
     yield "vsa.intoto.jsonl", summarise(organisation, request, key)
     if images := sign_images(organisation, request, key):
         yield "images.json", canonical_json({"images": images})
     if files := files_in(request.artifacts):
-        check_names([subject.name for subject in files])  # no name may add a line, or be an option
+        # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
+        check_names([subject.name for subject in files])
         sums = "".join(f"{subject.digest.sha256.hex()}  {subject.name}\n" for subject in files).encode()
         yield "SHA256SUMS", sums
         yield "SHA256SUMS.sig", key.sign(sums)

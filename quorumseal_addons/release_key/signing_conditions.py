@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""When a release key may sign.  Its signatures never lapse, so it asks for more than ``verify`` does."""
+"""The conditions under which a release key may sign.
+
+Third-party tools accept a release key's signature indefinitely, so these conditions are stricter than the
+checks of ``quorumseal verify``.
+"""
 
 from datetime import timedelta
 from typing import Final
@@ -14,19 +18,22 @@ from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.rules.policy_settings import is_demo, settings_of
 
 MAX_STATUS_AGE: Final = timedelta(hours=2)
-"""For so long after witnesses last vouched for the log, a coordinator could hide a revocation."""
+"""The maximum age of a witnessed status. A malicious coordinator can hide a revocation for this long."""
 OUTDATED: Final = "release_key.outdated"
 
 
 def find_release_key(policy: Policy, product: str) -> PublicKey | None:
+    """Return the product's release key, or None if the policy has no usable release key for the product."""
     keys = (load_key(key.key) for key in policy.release_keys if product in key.products)
     return next((key for key in keys if key is not None and key.is_plain), None)
 
 
 def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
-    """Refuse a release that the newest policy does not give to this key, or would not approve.
+    """Raise an error unless the newest policy assigns the product to ``key`` and would approve the release.
 
-    The caller has proved that it stands.  But the coordinator dates the log, so only today's people count.
+    The caller must already have verified that the release is valid. The approvals are counted again under the
+    newest policy, because a malicious coordinator could backdate approvals from signers who have been removed.
+    Break-glass releases and demo releases are never signed.
     """
     request = ceremony.request
     release = f"{request.product} {request.version}"
@@ -34,22 +41,22 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         release_key.key == Key.of(key) and request.product in release_key.products
         for release_key in newest.release_keys
     ):
-        reason = f"The policy does not let the key {key.fingerprint} sign {request.product}"
-        raise UserFacingError(
-            "release_key.product", reason, "See which key does:", command="quorumseal policy show"
-        )
+        reason = f"The policy does not allow the key {key.fingerprint} to sign {request.product}"
+        next_step = "To see the release keys in the policy, run:"
+        raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")
     if request.action is not Action.RELEASE:
-        reason = f"{release} has no full approval, and a release key's signature never lapses"
-        raise UserFacingError("release_key.provisional", reason, "Have it ratified first.")
+        reason = f"{release} is not fully approved, and a release key's signature never expires"
+        raise UserFacingError("release_key.provisional", reason, "Have the release ratified first.")
     try:
         for notes in (settings_of(newest), settings_of(ceremony.policy), request_notes(request)):
             require_readable(notes)
     except QuorumsealError as error:
-        reason = f"This version of Quorumseal cannot read all of the policy and the request for {release}"
-        next_step = "Upgrade Quorumseal on the coordinator and on the machines that hold the release key."
+        reason = f"This version of Quorumseal cannot fully read the policy or the request for {release}"
+        next_step = "Upgrade Quorumseal on the coordinator and on the computers that hold the release key."
         raise UserFacingError(error.code, reason, next_step) from None
     if is_demo(newest):
-        raise UserFacingError("release_key.demo", "A demo gets no signature", "Found a real organization.")
+        reason = "A release key does not sign demo releases"
+        raise UserFacingError("release_key.demo", reason, "Create a real organization.")
     if not count(ceremony, newest).is_approved:
-        reason = f"Those who approved {release} are no quorum under today's policy"
-        raise UserFacingError(OUTDATED, reason, "Release its files again as a new version.")
+        reason = f"The approvers of {release} do not form a quorum under the active policy"
+        raise UserFacingError(OUTDATED, reason, "Release the same files again as a new version.")

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The machine that has a release key.  An attacker may own the coordinator, and write every question.
+"""The logic of the signing host, which is the computer that holds a release key.
 
-The machine remembers the newest root and policy that it has verified, and refuses older ones.  It accepts
-new ones only through the coordinator's command.  The pipeline that calls ``sign --script`` cannot change them:
-otherwise, former root members who can run the pipeline could sign a policy of their own with their old keys,
-and have it adopted by a machine that has not yet heard of their removal.
+The host assumes that an attacker may control the coordinator and write every request. To prevent a rollback,
+the host stores the newest root of trust and policy that it has verified, and rejects older versions.
+
+The host accepts a new root or policy only through the command that the coordinator runs. The CI pipeline that
+calls ``sign --script`` cannot change either. Otherwise, former policy administrators who can run the pipeline
+could sign their own policy with their old keys, and have it adopted by a host that has not yet learned of
+their removal.
 """
 
 import fcntl
@@ -37,7 +40,7 @@ _LOCK_NAME: Final = "lock"
 
 
 class SigningHostState(Document):
-    """All that questions have proved, so that no later one can hide it."""
+    """The policy and revocations that the host has verified, saved so that no later request can hide them."""
 
     TYPE = "https://quorumseal.dev/release-key-memory/v1"
 
@@ -46,6 +49,7 @@ class SigningHostState(Document):
 
 
 def begin_memory(directory: Path, trust: TrustFile) -> None:
+    """Create the signing host's state file and lock file in ``directory``, pinning the given trust file."""
     replace_file(str(directory / _LOCK_NAME), b"")
     replace_file(str(directory / MEMORY_NAME), write_file(SigningHostState(trust=trust)))
 
@@ -55,7 +59,7 @@ def read_memory(directory: Path) -> SigningHostState:
 
 
 def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
-    """Verify a policy that the coordinator sent, and make it the oldest one that this machine accepts."""
+    """Verify a policy that the coordinator sent, and make it the oldest policy that this host accepts."""
     with _taking_turns(directory):
         known = read_memory(directory)
         policy = open_policy(signed, known.trust.root)
@@ -66,7 +70,7 @@ def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
 
 
 def answer(question: SignRequest, directory: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
-    """Answer the coordinator, whose question may also bring a new policy."""
+    """Verify the coordinator's signing request and sign the release, first adopting the request's policy."""
     signed = read_file(question.status, StatusFile).signed
     adopt_policy(signed, directory)
     request = open_question(question, directory, key.public, at=at)
@@ -75,10 +79,10 @@ def answer(question: SignRequest, directory: Path, key: PrivateKey, *, at: datet
 
 
 def open_question(question: SignRequest, directory: Path, key: PublicKey, *, at: datetime) -> Request:
-    """Return a release that the key may sign.
+    """Verify a signing request, and return the release request if ``key`` may sign that release.
 
-    The release must verify as a whole, with a fresh status file that lists it.  The status file must name
-    exactly the policy that this machine has adopted.
+    The bundle must verify, and a recent status file must list the release. The status file must name exactly
+    the policy that this host has adopted.
     """
     with _taking_turns(directory):
         trust, status = _open_status(question.status, directory)
@@ -92,7 +96,10 @@ def open_question(question: SignRequest, directory: Path, key: PublicKey, *, at:
 
 
 def _open_status(status_file: bytes, directory: Path) -> tuple[TrustFile, VerifiedStatus]:
-    """Return the status with every revocation ever seen.  New ones are saved even if nothing is signed."""
+    """Verify a status file, and add to it every revocation that this host has seen before.
+
+    New revocations are saved even if the request is rejected afterward.
+    """
     known = read_memory(directory)
     status = open_status(status_file, known.trust)
     require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
@@ -110,7 +117,7 @@ def _save_if_changed(known: SigningHostState, memory: SigningHostState, director
 
 @contextmanager
 def _taking_turns(directory: Path) -> Iterator[None]:
-    """Or one question could write over what another has just proved."""
+    """Lock the state file, so that concurrent requests cannot overwrite each other's updates."""
     with open_plain_file(str(directory / _LOCK_NAME)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator asks the key's machine by a command of the operator's, which may lead through ssh."""
+"""The protocol between the coordinator and the signing host, which holds the release key.
+
+The coordinator runs a command that the operator configures under ``[release_key]``, which can use SSH to
+reach another computer. The request goes to the command's standard input, and the response comes from its
+standard output.
+"""
 
 import os
 import selectors
@@ -23,13 +28,13 @@ from quorumseal.terminal.untrusted_text import visible
 
 TABLE: Final = "release_key"
 MAX_SECONDS: Final = 30.0
-"""Meanwhile nothing is withdrawn."""
+"""The timeout for the command. While the command runs, no signatures of revoked releases are withdrawn."""
 _MAX_SAID_CHARS: Final = 300
-_TRY_BY_HAND: Final = f"Try the command of [{TABLE}] in coordinator.toml by hand, as the coordinator's user."
+_TRY_BY_HAND: Final = f"As the coordinator's user, test the command under [{TABLE}] in coordinator.toml."
 
 
 class SignRequest(Document):
-    """On the command's standard input.  It names no message: the machine works those out itself."""
+    """A request to sign a release. The signing host derives the messages to sign from the bundle itself."""
 
     TYPE = "https://quorumseal.dev/release-key-question/v1"
 
@@ -38,16 +43,16 @@ class SignRequest(Document):
 
 
 class SignResponse(Document):
-    """On its standard output."""
+    """The signing host's response to a ``SignRequest``."""
 
     TYPE = "https://quorumseal.dev/release-key-answer/v1"
 
     signatures: tuple[Base64, ...]
-    """In the order of ``messages_of``."""
+    """One signature for each message, in the order in which ``messages_of`` returns the messages."""
 
 
 class PolicyUpdate(Document):
-    """The active policy, which the coordinator sends in place of a question."""
+    """A message in which the coordinator sends the active policy to a signing host."""
 
     TYPE = "https://quorumseal.dev/release-key-policy-update/v1"
 
@@ -55,7 +60,7 @@ class PolicyUpdate(Document):
 
 
 class PolicyUpdateAnswer(Document):
-    """The machine's answer to a ``PolicyUpdate``."""
+    """The signing host's response to a ``PolicyUpdate``."""
 
     TYPE = "https://quorumseal.dev/release-key-policy-update-answer/v1"
 
@@ -66,25 +71,31 @@ _Reply = TypeVar("_Reply", bound=Document)
 
 
 def read_commands(settings_file: Path) -> dict[str, Sequence[str]]:
-    """Read the commands each time they are needed, so that a new key needs no restart."""
+    """Return the configured signing commands, by product name or under the default name ``command``.
+
+    The settings file is read on every call, so that adding a key does not require a restart.
+    """
     with reading_settings(settings_file, TABLE) as fields:
         return {name: tuple(fields.texts(name)) for name in fields.names()}
 
 
 def read_command(settings_file: Path, product: str) -> Sequence[str]:
+    """Return the signing command for a product, or the default command if the product has none."""
     commands = read_commands(settings_file)
     if command := commands.get(product) or commands.get("command"):
         return command
-    reason = f"The policy has a release key, but coordinator.toml has no command in [{TABLE}]"
-    raise UserFacingError("usage.settings", reason, "Add the lines that release-key create has shown.")
+    reason = f"The policy has a release key, but coordinator.toml has no command under [{TABLE}]"
+    next_step = 'Add the settings that "quorumseal release-key create" printed.'
+    raise UserFacingError("usage.settings", reason, next_step)
 
 
 def ask(command: Sequence[str], question: SignRequest) -> SignResponse:
+    """Send a signing request to a signing host, and return the host's unverified response."""
     return _exchange(command, question, SignResponse)
 
 
 def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
-    """Send a policy to a key's machine, and return its unverified receipt."""
+    """Send a policy to a signing host, and return the host's unverified receipt."""
     return _exchange(command, update, PolicyUpdateAnswer).receipt
 
 
@@ -92,12 +103,13 @@ def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) ->
     try:
         code, answer, said = _run(command, write_file(message))
     except OSError as error:
-        raise _failure(f"cannot be asked: {error.strerror}") from None
+        raise _failure(f"could not be started: {error.strerror}") from None
     except TimeoutExpired:
-        raise _failure(f"has not ended its answer in {MAX_SECONDS:.0f} seconds") from None
+        raise _failure(f"did not finish within {MAX_SECONDS:.0f} seconds") from None
     if code:
         words = " ".join(said[: 4 * _MAX_SAID_CHARS].decode(errors="replace").split()).removeprefix("✗ ")
-        raise _failure(f"says: {visible(words, limit=_MAX_SAID_CHARS)}" if words else f"ends with {code}")
+        detail = visible(words, limit=_MAX_SAID_CHARS)
+        raise _failure(f"reported: {detail}" if words else f"failed with exit code {code}")
     try:
         return read_file(answer.strip(), reply)
     except QuorumsealError:
@@ -105,20 +117,25 @@ def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) ->
 
 
 def wrong_answer() -> UserFacingError:
-    reason = "The answer does not have the release key's signatures of this release"
-    return UserFacingError("release_key.answer", reason, "Install the same version on both machines.")
+    """Return the error for a response that is malformed, too large, or has invalid signatures."""
+    reason = "The signing host's response does not contain the release key's signatures for this release"
+    next_step = "Install the same version of Quorumseal on the coordinator and on the signing host."
+    return UserFacingError("release_key.answer", reason, next_step)
 
 
 def _failure(what: str) -> UserFacingError:
-    return UserFacingError("release_key.machine", f"The release key's machine {what}", _TRY_BY_HAND)
+    return UserFacingError("release_key.machine", f"The release key's signing command {what}", _TRY_BY_HAND)
 
 
 def _run(command: Sequence[str], question: bytes) -> tuple[int, bytes, bytes]:
-    """End its whole process group if it takes too long or says too much."""
+    """Run a command, and return its exit code, standard output, and standard error.
+
+    The command's whole process group is killed if the command times out or writes too much output.
+    """
     with TemporaryFile() as asked:
         asked.write(question)
         asked.seek(0)
-        with Popen(command, stdin=asked, stdout=PIPE, stderr=PIPE, start_new_session=True) as process:  # noqa: S603 - the operator's own
+        with Popen(command, stdin=asked, stdout=PIPE, stderr=PIPE, start_new_session=True) as process:  # noqa: S603 - The operator configures this command.
             try:
                 return _listen(process, until=time.monotonic() + MAX_SECONDS)
             finally:

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What consumers type.  Their copy of the key has the organization's name, so no download replaces it."""
+"""The commands with which consumers verify a release key's signatures using standard tools.
+
+The consumer's copy of the public key is named after the organization, so that the key files that are
+published with each release do not overwrite the trusted copy.
+"""
 
 from typing import Final
 
@@ -10,7 +14,10 @@ COMPARE_FILES: Final = "sha256sum --check --ignore-missing SHA256SUMS"
 
 
 def consumer_lines(organisation: str, key: PublicKey) -> dict[str, str]:
-    """Return the check of ``SHA256SUMS`` by each tool.  ``gpg --verify`` would take any imported key."""
+    """Return the command that verifies the signature of ``SHA256SUMS`` with each tool, by tool name.
+
+    The GPG command uses ``gpgv`` with a dedicated keyring, because ``gpg --verify`` accepts any imported key.
+    """
     name = organisation
     if key.scheme is Scheme.ED25519:
         openssl = f"pkeyutl -verify -pubin -inkey {name}.pem -rawin -sigfile SHA256SUMS.sig -in SHA256SUMS"

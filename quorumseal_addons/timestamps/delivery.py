@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Asks the authority about the commit of each release that stands.  No bundle waits for it."""
+"""Requests and publishes an RFC 3161 timestamp for the commit entry of each valid release.
+
+Bundles are published independently, so an unreachable timestamp authority does not block a release.
+"""
 
 import secrets
 import threading
@@ -27,27 +30,29 @@ from quorumseal_addons.timestamps.rfc3161 import (
 
 MAX_CALL_SECONDS: Final = 10.0
 _COMMIT_FILE: Final = "commit.json"
-"""For ``openssl ts -verify``.  Our own verifier takes the commit from the bundle."""
+"""This file is published for ``openssl ts -verify``. Quorumseal reads the commit entry from the bundle."""
 _NONCE_BITS: Final = 128
 _HEADERS: Final = {"Content-Type": "application/timestamp-query", "Accept": "application/timestamp-reply"}
 
 
 class TimestampAuthority(Frozen):
-    """Where it answers, and by what it is known."""
+    """A timestamp authority, identified by its URL and its pinned root certificate."""
 
     address: HttpUrl
     root: Certificate
 
     @classmethod
     def read(cls, fields: FieldReader, directory: Path) -> Self:
+        """Read the ``[timestamps]`` settings. The path of the certificate is relative to ``directory``."""
         fields.require_known("url", "root")
         try:
             url = read_http_address(fields.text("url"))
         except ValueError:
-            raise fields.invalid_field("url", "an address with http or https") from None
+            raise fields.invalid_field("url", "an http or https URL") from None
         return cls(address=url, root=load_root(str(directory / fields.text("root"))))
 
     def fetch_answer(self, message: bytes) -> bytes:
+        """Request a timestamp for ``message``, and return the verified response in DER encoding."""
         nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
         try:
             question = write_question(message, nonce)
@@ -55,24 +60,28 @@ class TimestampAuthority(Frozen):
         except HttpRequestError as error:
             raise self._out_of_reach(str(error)) from None
         if response.status != 200:
-            raise self._out_of_reach(f"status {response.status}")
+            raise self._out_of_reach(f"HTTP status {response.status}")
         return open_answer(response.body, message, self.root, nonce=nonce).answer
 
-    def _out_of_reach(self, why: str) -> UserFacingError:
-        next_step = "It is asked again. See that [timestamps] names it rightly, and that it can be reached."
-        return UserFacingError(
-            "timestamp.unreachable", f"{self.address.host} gives no timestamp ({why})", next_step
-        )
+    def _out_of_reach(self, cause: str) -> UserFacingError:
+        reason = f"Cannot get a timestamp from {self.address.host} ({cause})"
+        next_step = "The coordinator will retry. Check url under [timestamps], and the network connection."
+        return UserFacingError("timestamp.unreachable", reason, next_step)
 
 
 def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
+    """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
     publish_beside(host, ADD_ON, lambda ceremony_state: make_files(host, authority, ceremony_state), stop)
 
 
 def make_files(
     host: SubscriberHost, authority: TimestampAuthority, ceremony_state: CeremonyState
 ) -> dict[str, bytes]:
-    """The first answer is kept: after a hold, a new one would prove less."""
+    """Return the contents of a release's timestamp directory, by file name.
+
+    The authority's first response is stored and reused. If the files are published again after a hold, a new
+    timestamp would state a later time and therefore prove less.
+    """
     commit = ceremony_state.chain[-1].entry.data
     paper = f"answer {digest_of(commit)}"
     if (answer := host.get_value(ADD_ON, paper)) is None:

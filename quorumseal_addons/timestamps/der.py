@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""As much of DER (ITU-T X.690) as a timestamp needs."""
+"""A minimal encoder and strict parser for ASN.1 DER (ITU-T X.690), sufficient for RFC 3161 timestamps."""
 
 from typing import Final, NamedTuple
 
@@ -13,7 +13,7 @@ _MAX_LENGTH_BYTES: Final = 4
 
 
 class DerElement(NamedTuple):
-    """One element of ITU-T X.690."""
+    """A DER element, consisting of a one-byte tag and the content without its length prefix."""
 
     tag: int
     content: bytes
@@ -28,7 +28,7 @@ def encode_der(tag: int, content: bytes) -> bytes:
 
 
 def read_der_elements(data: bytes) -> list[DerElement]:
-    """Return all elements; raise a ValueError if the bytes are anything else."""
+    """Parse consecutive DER elements. Raise ``ValueError`` if any part of ``data`` is not valid DER."""
     found, at = [], 0
     while at < len(data):
         tag, content, size = _read_first_element(data[at:])
@@ -38,7 +38,7 @@ def read_der_elements(data: bytes) -> list[DerElement]:
 
 
 def read_der_element(data: bytes, tag: int) -> bytes:
-    """Return the content of the only element; raise a ValueError if the bytes are anything else."""
+    """Return an element's content. Raise ``ValueError`` unless ``data`` is one element with this tag."""
     found = read_der_elements(data)
     if len(found) != 1 or found[0].tag != tag:
         raise ValueError(f"expected one element of tag {tag:#04x}, got {len(found)}")
@@ -46,20 +46,22 @@ def read_der_element(data: bytes, tag: int) -> bytes:
 
 
 def _read_first_element(data: bytes) -> tuple[int, bytes, int]:
+    """Return the tag, the content, and the total encoded size of the first element in ``data``."""
     tag, size, start = data[0], data[1] if len(data) > 1 else len(data), 2
     if tag & _HIGH_TAG == _HIGH_TAG:
-        raise ValueError("expected a tag of one byte, got a longer one")
+        raise ValueError("expected a one-byte tag, got a multi-byte tag")
     if size >= _LONG_FORM:
         start += size - _LONG_FORM
         digits = data[2:start]
         if not 1 <= len(digits) <= _MAX_LENGTH_BYTES or len(data) < start:
-            raise ValueError("expected a length of 1 to 4 bytes, got another")
+            raise ValueError("expected a length field of 1 to 4 bytes, got an invalid length field")
         size = int.from_bytes(digits)
     content = data[start : start + size]
     if len(content) != size or not data.startswith(encode_der(tag, content)):
-        raise ValueError("expected an element in DER, got one that is cut short or has another length")
+        raise ValueError("expected a DER element, got a truncated element or a non-minimal length")
     return tag, content, start + size
 
 
 def read_sequence(data: bytes) -> list[DerElement]:
+    """Return the members of the single DER ``SEQUENCE`` in ``data``."""
     return read_der_elements(read_der_element(data, SEQUENCE))

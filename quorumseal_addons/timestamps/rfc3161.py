@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Questions to an authority, and its answers, verified against its pinned root certificate.
+"""Builds RFC 3161 timestamp requests, and verifies responses against a pinned root certificate.
 
-``rfc3161-client`` verifies CMS and the signature.  This module checks what the library leaves open: the hash
-functions, the single signer, every certificate's validity at the stated time, and the fraction of a second.
+The ``rfc3161-client`` library verifies the CMS structure and the signature. This module adds what the library
+leaves out: it restricts the hash algorithms, requires exactly one signer, checks that every certificate was
+valid at the time in the timestamp, and reads the fractional seconds of that time.
 """
 
 import re
@@ -24,7 +25,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.timestamps import der
 
 MAX_ANSWER_BYTES: Final = 16 << 10
-"""One with a few certificates takes about 6 KiB."""
+"""A typical response with a few certificates is about 6 KiB."""
 MAX_PATH_CERTIFICATES: Final = 4
 MAX_PARTS_OF_ONE_KIND: Final = 8
 MAX_CLOCK_ERROR: Final = timedelta(hours=1)
@@ -38,40 +39,41 @@ _CERTIFICATES: Final = 0xA0
 _TIME: Final = re.compile(rb"([0-9]{14})(?:\.([0-9]{0,5}[1-9]))?Z")
 _REASONS: Final = {
     "malformed": "the timestamp is malformed",
-    "not_granted": "the authority has refused a timestamp",
-    "algorithm": "the timestamp rests on another hash function than SHA-2",
-    "imprint": "the timestamp is about something else",
-    "nonce": "the timestamp answers another question",
-    "authority": "the timestamp is by another authority",
-    "expired": "the authority's certificate was not valid at the time that it states",
-    "purpose": "the authority's certificate is not for timestamps alone",
-    "signature": "the authority has not signed this timestamp",
+    "not_granted": "the timestamp authority rejected the request for a timestamp",
+    "algorithm": "the timestamp uses an unsupported hash algorithm",
+    "imprint": "the timestamp was issued for different data",
+    "nonce": "the nonce in the timestamp does not match the request",
+    "authority": "the timestamp was issued by a different timestamp authority",
+    "expired": "the timestamp authority's certificate was not valid at the time in the timestamp",
+    "purpose": "the timestamp authority's certificate is not restricted to timestamping",
+    "signature": "the timestamp does not have a valid signature from the timestamp authority",
 }
 
 
 class Timestamp(Frozen):
-    """Only ``open_answer`` makes one."""
+    """A verified timestamp. Only the verification function in this module creates instances."""
 
     latest: datetime
-    """The bytes existed by then: the stated time and its possible error, in whole milliseconds."""
+    """The time by which the data existed: the stated time plus its accuracy, rounded up to a millisecond."""
     answer: bytes
-    """As strict readers take it: some authorities do not sort their certificates."""
+    """The response with its certificates sorted, which strict parsers require but some authorities omit."""
 
 
 def load_root(path: str) -> x509.Certificate:
-    """An authority is pinned by one certificate that signed itself."""
+    """Load the self-signed root certificate that identifies a timestamp authority from a PEM file."""
     pem = read_bytes(path, MAX_ANSWER_BYTES)
     try:
         root = _load_certificate(read_pem(pem, "CERTIFICATE")[1])
         root.verify_directly_issued_by(root)
-    except Exception:  # the libraries raise errors of many types
-        reason = f"{shell_quote(path)} is not one root certificate in PEM"
-        raise UserFacingError("usage.certificate", reason, "Get it from the authority.") from None
+    except Exception:  # The libraries raise many different exception types.
+        reason = f"{shell_quote(path)} does not contain exactly one root certificate in PEM format"
+        next_step = "Get the self-signed root certificate from the timestamp authority."
+        raise UserFacingError("usage.certificate", reason, next_step) from None
     return root
 
 
 def write_question(message: bytes, nonce: int) -> bytes:
-    """Return a ``TimeStampReq`` of version 1, which asks for the signer's certificate, too."""
+    """Return a version 1 ``TimeStampReq`` for ``message`` that also requests the signer's certificate."""
     imprint = _SHA256_ALGORITHM + der.encode_der(der.OCTET_STRING, sha256(message).digest())
     number = der.encode_der(der.INTEGER, nonce.to_bytes(nonce.bit_length() // 8 + 1))
     return der.encode_der(
@@ -82,7 +84,17 @@ def write_question(message: bytes, nonce: int) -> bytes:
 def open_answer(
     answer: bytes, message: bytes, root: x509.Certificate, *, nonce: int | None = None
 ) -> Timestamp:
-    """Return the timestamp of a ``TimeStampResp``, if this authority has made it for this message."""
+    """Verify a ``TimeStampResp``, and return its timestamp.
+
+    Args:
+        message: The data that the timestamp must cover.
+        root: The pinned root certificate of the timestamp authority.
+        nonce: The nonce from the request, which prevents the replay of an old response. Consumers do not
+            know the nonce and pass None.
+
+    Raises:
+        UserFacingError: The response is malformed, or this authority did not issue it for ``message``.
+    """
     _require(len(answer) <= MAX_ANSWER_BYTES, "malformed")
     try:
         answer, parts = _take_apart(answer)
@@ -102,12 +114,12 @@ def open_answer(
         return Timestamp(latest=latest + timedelta(microseconds=-latest.microsecond % 1000), answer=answer)
     except UserFacingError:
         raise
-    except Exception:  # the libraries parse on demand, and raise errors of many types
+    except Exception:  # The libraries parse lazily and raise many different exception types.
         raise _refuse("malformed") from None
 
 
 def _refuse(why: str) -> UserFacingError:
-    next_step = "See that the certificate is the root of the authority that the organization uses."
+    next_step = "Check that you are using the root certificate of the organization's timestamp authority."
     return UserFacingError(f"timestamp.{why}", _REASONS[why], next_step)
 
 
@@ -117,7 +129,10 @@ def _require(holds: bool, why: str) -> None:
 
 
 def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:
-    """Return the answer with sorted certificates, which no signature covers; and its ``SignedData``."""
+    """Return the response with its certificates sorted, and the fields of its ``SignedData``.
+
+    No signature covers the order of the certificates, so sorting them does not invalidate the timestamp.
+    """
     status, *rest = der.read_sequence(answer)
     _require(der.read_der_elements(status.content)[0] == (der.INTEGER, b"\0"), "not_granted")
     (token,) = rest
@@ -125,7 +140,7 @@ def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:
     parts, ordered = der.read_sequence(signed.content), b""
     for tag, content in parts:
         inner = [] if tag == der.INTEGER else der.read_der_elements(content)
-        _require(len(inner) <= MAX_PARTS_OF_ONE_KIND, "malformed")  # or verifying would take long
+        _require(len(inner) <= MAX_PARTS_OF_ONE_KIND, "malformed")  # This bounds the verification time.
         in_order = b"".join(sorted(der.encode_der(*element) for element in inner))
         ordered += der.encode_der(tag, in_order if tag == _CERTIFICATES else content)
     body = der.encode_der(*content_type) + der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, ordered))
@@ -133,7 +148,7 @@ def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:
 
 
 def _read_stated_time(signed_data: Sequence[der.DerElement]) -> datetime:
-    """With its fraction of a second, which the library drops."""
+    """Return the time in the timestamp, including the fractional seconds that the library discards."""
     _, content = der.read_der_elements(signed_data[2].content)
     stated = der.read_sequence(der.read_der_element(content.content, der.OCTET_STRING))
     (text,) = (element.content for element in stated if element.tag == der.GENERALIZED_TIME)
@@ -144,6 +159,7 @@ def _read_stated_time(signed_data: Sequence[der.DerElement]) -> datetime:
 
 
 def _read_clock_error(response: TimeStampResponse) -> timedelta:
+    """Return the accuracy that the authority states for its clock, or zero if it states no accuracy."""
     if (said := response.tst_info.accuracy) is None:
         return timedelta(0)
     error = timedelta(seconds=said.seconds or 0, milliseconds=said.millis or 0, microseconds=said.micros or 0)
@@ -152,7 +168,7 @@ def _read_clock_error(response: TimeStampResponse) -> timedelta:
 
 
 def _load_certificate(certificate: bytes) -> x509.Certificate:
-    """Refuse a serial number that would make the library print a warning."""
+    """Parse a DER certificate. Reject a nonpositive serial number, for which the library prints a warning."""
     fields = der.read_der_elements(der.read_sequence(certificate)[0].content)
     serial = b"".join(element.content for element in fields if element.tag == der.INTEGER)
     _require(int.from_bytes(serial, signed=True) > 0, "malformed")
@@ -160,7 +176,7 @@ def _load_certificate(certificate: bytes) -> x509.Certificate:
 
 
 def _find_path(response: TimeStampResponse, root: x509.Certificate) -> list[x509.Certificate]:
-    """Return the certificates from the only signer's to the root."""
+    """Return the certificate chain from the timestamp's only signer up to the pinned root."""
     (signer,) = response.signed_data.signer_infos
     found = [_load_certificate(certificate) for certificate in sorted(response.signed_data.certificates)]
     path = [

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service, and ``[timestamps]`` of its settings."""
+"""The coordinator service that publishes timestamps, as configured under ``[timestamps]``."""
 
 import threading
 
@@ -8,6 +8,7 @@ from quorumseal.system.settings import reading_settings
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Publish timestamps until ``stop`` is set. Return immediately if no authority is configured."""
     with reading_settings(host.settings_file, "timestamps") as fields:
         if not fields.names():
             return

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``verify --require-timestamp``."""
+"""Implements ``quorumseal verify --require-timestamp``."""
 
 from datetime import datetime
 from pathlib import Path
@@ -11,18 +11,21 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
-    """Return by when the commit of a verified bundle existed, as the authority with this root says."""
+    """Verify the timestamp of a verified bundle, and return the time by which its commit entry existed.
+
+    Args:
+        root_file: The path of the timestamp authority's root certificate.
+    """
     try:
         from quorumseal_addons.timestamps import rfc3161
     except ModuleNotFoundError:
-        reason, next_step = "A library for timestamps is missing", "Install quorumseal[timestamps]."
-        raise UserFacingError("usage.install", reason, next_step) from None
+        reason = "The library that verifies timestamps is not installed"
+        raise UserFacingError("usage.install", reason, "Install quorumseal[timestamps].") from None
     root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
     path = Path(verified.bundle).parent / directory / rfc3161.ANSWER_FILE
     if not path.is_file():
-        next_step = "Download that directory from where the bundle lies. A break-glass has none."
-        raise UserFacingError(
-            "timestamp.missing", f"it has no timestamp in {shell_quote(directory)}", next_step
-        )
+        reason = f"no timestamp was found in {shell_quote(directory)}"
+        next_step = "Download that directory next to the bundle. Break-glass releases have no timestamp."
+        raise UserFacingError("timestamp.missing", reason, next_step)
     answer = read_bytes(str(path), rfc3161.MAX_ANSWER_BYTES)
     return rfc3161.open_answer(answer, verified.release.commit.entry.data, root).latest

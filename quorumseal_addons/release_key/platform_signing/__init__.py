@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signed copies: approved files with a platform's own signature (docs/manuals/native-signatures.md).
+"""Adds platform signatures, such as Authenticode or RPM signatures, to approved files.
 
-``signing`` takes an ``archive``, which only the ``unpacker`` parses, and runs the operator's ``script``.
-The release key makes a ``statement`` about the results, which a consumer's ``verification`` may accept.
+A platform signature changes a file's bytes, so the signed file no longer has the approved hash. The release
+key closes this gap by signing a ``statement`` that lists the files that were derived from the approved files.
+
+On the signing host, ``signing`` receives a tar ``archive`` from a CI pipeline, verifies the release, and runs
+the operator's ``script`` on each approved file. The untrusted archive is parsed only by ``unpacker``, in a
+restricted child process. On the consumer's computer, ``verification`` accepts the platform-signed files if
+the consumer passes ``--platform-signed``. See docs/manuals/native-signatures.md for the user's view.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The operator's script, which calls stock signers."""
+"""Runs the operator's signing script, which calls a platform's signing tool, such as jsign or rpmsign."""
 
 import os
 from contextlib import suppress
@@ -17,29 +17,40 @@ MAX_SECONDS: Final = 600.0
 
 
 def open_log(directory: Path) -> IO[str]:
-    """What a signer prints may have its PIN: only this user reads it, and never the caller."""
+    """Open the script's log file for appending, and create it readable only by the current user.
+
+    A signing tool may print its PIN, so the script's output goes to this file and never to the caller.
+    """
     return open(directory / LOG_NAME, "a", 1, "utf-8", opener=lambda path, flags: os.open(path, flags, 0o600))
 
 
 def run_script(script: Path, argument: str, name: str, request: Request, log: IO[str]) -> None:
+    """Run the signing script once, and raise ``UserFacingError`` if it fails or times out.
+
+    Args:
+        argument: The path of the file to sign, or the reference of the image to sign.
+        name: The artifact's name, for use in the log and in error messages.
+    """
     told = os.environ | {"QUORUMSEAL_PRODUCT": request.product, "QUORUMSEAL_VERSION": request.version}
     command = [str(script.absolute()), argument]
     log.write(f"signing {name}\n")
     try:
-        child = Popen(command, env=told, stdin=DEVNULL, stdout=log, stderr=log, start_new_session=True)  # noqa: S603 - the operator's own
+        child = Popen(command, env=told, stdin=DEVNULL, stdout=log, stderr=log, start_new_session=True)  # noqa: S603 - The operator configures this script.
     except OSError as error:
-        raise script_failure(f"cannot be started: {error.strerror}") from None
+        raise script_failure(f"could not be started: {error.strerror}") from None
     try:
         if code := child.wait(MAX_SECONDS):
-            raise script_failure(f"ended with {code} for {as_name(name)}")
+            raise script_failure(f"failed with exit code {code} for {as_name(name)}")
     except TimeoutExpired:
         raise script_failure(f"took over {MAX_SECONDS:.0f} seconds for {as_name(name)}") from None
     finally:
-        with suppress(ProcessLookupError, PermissionError):  # nothing may go on signing, or writing
+        # Kill any remaining child processes, so that nothing continues to sign or to modify the files.
+        with suppress(ProcessLookupError, PermissionError):
             os.killpg(child.pid, SIGKILL)
         child.wait()
 
 
 def script_failure(what: str) -> UserFacingError:
-    next_step = f"Its operator finds more in {LOG_NAME}, in the key's directory. Sending it again is safe."
-    return UserFacingError("sign.script", f"No file is returned: the signing script {what}", next_step)
+    """Return the error for a failed script. ``what`` continues the phrase "the signing script"."""
+    next_step = f"Ask the signing host's operator to check {LOG_NAME} in the key's directory. You can retry."
+    return UserFacingError("sign.script", f"No files were returned: the signing script {what}", next_step)

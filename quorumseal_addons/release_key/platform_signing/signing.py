@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key sign --script``.  Whoever calls may be an attacker: names and hashes come from the request."""
+"""Implements ``quorumseal release-key sign --script``, which adds platform signatures to approved files.
+
+The caller may be an attacker, so the names and hashes of the files to sign come only from the verified
+release request.
+"""
 
 import hashlib
 import re
@@ -40,7 +44,18 @@ def sign_copies(
     script: Path,
     clock: Callable[[], datetime],
 ) -> tuple[Request, list[Subject]]:
-    """Answer an archive with that of its signed copies, or write nothing; return what is shipped."""
+    """Verify the release in a tar archive, run the signing script, and write an archive of the results.
+
+    Nothing is written to ``output`` unless verification and every run of the script succeed.
+
+    Args:
+        source: A tar stream that contains the bundle, the status file, and all files of the release.
+        output: Receives a tar stream with the platform-signed files, the bundle, and the derivation statement.
+        directory: The signing host's state directory.
+
+    Returns:
+        The release request, and the names and hashes of the files that the script produced or left unchanged.
+    """
     with TemporaryDirectory() as scratch, unpacking(given) as incoming, open_log(directory) as log:
         question = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
         request = open_question(question, directory, key.public, at=clock())
@@ -52,7 +67,8 @@ def sign_copies(
             all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images), "sign.image"
         )
         copies = _take_approved(incoming, request, Path(scratch))
-        open_question(question, directory, key.public, at=clock())  # a slow caller could outwait a revocation
+        # Verify again, because a caller could delay the upload until after the release has been revoked.
+        open_question(question, directory, key.public, at=clock())
 
         log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
         for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
@@ -62,10 +78,11 @@ def sign_copies(
             check_names([*own, *(subject.name for subject, _ in results)])
         except QuorumsealError as error:
             log.write(f"{error} {error.facts}\n")
-            raise script_failure("removed its file, or left a link or a file with an unfit name") from None
+            raise script_failure("deleted its input file, or created a link or an invalid name") from None
         shipped = [subject for subject, _ in results]
         log.writelines(f"made {digest_text(subject)} {subject.name}\n" for subject in shipped)
-        open_question(question, directory, key.public, at=clock())  # and so could slow signers
+        # Verify a third time, because the release could also have been revoked while the script was running.
+        open_question(question, directory, key.public, at=clock())
 
         answer = {subject.name: path for subject, path in results} | {
             name: Path(scratch, name) for name in own
@@ -77,27 +94,34 @@ def sign_copies(
 
 
 def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
-    """Return a copy of each approved file, alone in a directory; refuse unless exactly these come."""
+    """Extract each approved file into its own directory, and return the paths by artifact name.
+
+    Raises:
+        UserFacingError: The archive does not contain exactly the approved files.
+    """
     wanted = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
     release, copies = f"{request.product} {request.version}", dict[str, Path]()
     while found := incoming.find_next(MAX_FILE_BYTES):
         name, pieces = found
         if name not in wanted or name in copies:
-            raise wrong_archive(f"{as_name(name)} is not part of {release}, or is there twice")
+            raise wrong_archive(f"{as_name(name)} is not part of {release}, or is in the archive twice")
         copies[name] = scratch / str(len(copies)) / re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
         copies[name].parent.mkdir()
         with copies[name].open("x+b") as copy:
             copy.writelines(pieces)
             copy.seek(0)
             if hashlib.file_digest(copy, "sha256").digest() != wanted[name]:
-                raise wrong_archive(f"{as_name(name)} is not what was approved", "artifact.other")
+                raise wrong_archive(f"{as_name(name)} does not match the approved file", "artifact.other")
     if missing := wanted.keys() - copies.keys():
-        raise wrong_archive(f"{as_name(min(missing))} of {release} is missing")
+        raise wrong_archive(f"{as_name(min(missing))} of {release} is missing from the archive")
     return copies
 
 
 def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
-    """Yield a copy and all beside it, named as if the script had got the approved name."""
+    """Yield the signed file and any other files that the script created in the same directory.
+
+    The script saw a sanitized file name. The results are named as if it had seen the approved ``name``.
+    """
     require(copy.is_file(), "sign.script", removed=name)
     parent, slash, last = name.rpartition("/")
     for file in hash_files(find_files([str(copy.parent)]), no_progress):

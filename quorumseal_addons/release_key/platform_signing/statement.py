@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The release key's word that files are shipped, and made from approved ones.  Format 1 does not know it."""
+"""The statement in which a release key vouches that platform-signed files derive from approved files.
+
+This statement is an extension, and is not part of version 1 of the signed format.
+"""
 
 from collections.abc import Sequence
 
@@ -25,7 +28,7 @@ from quorumseal.rules.images import files_in
 
 
 class DerivationStatement(Predicate, kw_only=True):
-    """Its subjects are what is shipped."""
+    """States that its subjects, the distributed files, were derived from the ``approved`` files."""
 
     TYPE = "https://quorumseal.dev/derivation/v1"
 
@@ -34,30 +37,32 @@ class DerivationStatement(Predicate, kw_only=True):
 
 
 def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
+    """Return a signed derivation statement that links the ``shipped`` files to the release request."""
     said = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
     return canonical_json(sign_payload(write_payload(said, shipped), key).to_json())
 
 
 def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
-    """Return today's release key of the product, and what it says was made of a release."""
+    """Verify a derivation statement for a verified release, and return its signing key and its files.
+
+    The statement must be signed by a release key that the newest known policy lists for the product.
+    """
     request = release.commit.ceremony.request
     keys = [key.key for key in release.newest_policy.release_keys if request.product in key.products]
     envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
     check_spelling(envelope.to_json(), data)
     key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
     if key is None:
-        reason = f"no release key of {request.product} vouches for the copies"
-        next_step = (
-            "The key may be newer than the bundle, or replaced. Add --status with the newest status.json."
-        )
+        reason = f"no release key for {request.product} has signed the statement about platform-signed files"
+        next_step = "The key may have changed since the release. Specify the newest status.json with --status."
         raise UserFacingError("copies.signature", reason, next_step)
     subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
     said = read_payload_about(envelope.payload, {DerivationStatement: shipped})
     is_about_it = (said.request, said.approved) == (request.digest, files_in(request.artifacts))
-    # Or the key alone could drop a file, and the unchanged rest would pass as the quorum's whole release.
+    # Without this check, the key alone could omit a file and pass off the rest as the complete release.
     is_whole = {subject.name for subject in said.approved} <= {subject.name for subject in files_in(shipped)}
     if not is_about_it or not is_whole or request.action is not Action.RELEASE:
-        reason = "the copies are not of the whole release in the bundle, or that is a break-glass"
-        raise UserFacingError("copies.other", reason, "Download all of the release again.")
+        reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
+        raise UserFacingError("copies.other", reason, "Download all files of the release again.")
     return key, shipped

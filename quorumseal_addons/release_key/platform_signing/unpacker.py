@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A program that turns a hostile tar archive into, for each file, a line of JSON and its bytes.
+"""A child process that parses an untrusted tar archive, so that the process with the key does not have to.
 
-It gets no key and no secret, and once it has started it can open nothing.
+For each file, the process writes one line of JSON with the name and size, followed by the content. It
+receives no keys or secrets, and a resource limit prevents it from opening any file after startup.
 """
 
 import json
@@ -17,9 +18,10 @@ _MAX_PADDING_BYTES = 1 << 20
 
 
 def main() -> None:
+    """Restrict this process, and then convert the archive on standard input to standard output."""
     signal.alarm(60 * MAX_MINUTES)
     resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
-    if sys.platform == "linux":  # others refuse this limit
+    if sys.platform == "linux":  # Other operating systems reject this limit.
         resource.setrlimit(resource.RLIMIT_AS, (_MAX_MEMORY_BYTES, _MAX_MEMORY_BYTES))
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
         for member in (info for info in archive if not info.isdir()):
@@ -29,7 +31,7 @@ def main() -> None:
             if content:
                 shutil.copyfileobj(content, sys.stdout.buffer)
             sys.stdout.buffer.flush()
-    sys.stdin.buffer.read(_MAX_PADDING_BYTES)  # or the sender could fail on a closed pipe
+    sys.stdin.buffer.read(_MAX_PADDING_BYTES)  # Read the padding, or the sender could get a broken pipe.
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``verify --platform-signed``."""
+"""Implements ``quorumseal verify --platform-signed``."""
 
 import os
 from collections.abc import Sequence
@@ -26,7 +26,12 @@ def judge_copies(
     options: VerifyOptions,
     progress: Progress,
 ) -> VerificationResult:
-    """Verify a release as ever, and then files by what its release key says was made of it."""
+    """Verify a release's bundle, and then match files against the release key's derivation statement.
+
+    Args:
+        paths: The files or directories to verify.
+        named: Files to exclude from the verification, such as the trust file.
+    """
     with explaining(organisation=trust_context.trust.organisation):
         statement = _find_statement(paths[0], options.bundle)
     bundle = options.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
@@ -51,6 +56,7 @@ def _find_statement(path: str, bundle: str | None) -> str:
     )
     require(len(found) <= 1, "usage.bundles")
     if not any(map(os.path.lexists, found)):
-        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or leave out --platform-signed."
-        raise UserFacingError("copies.missing", "no statement about copies lies beside its bundle", next_step)
+        reason = "no statement about platform-signed files was found in the same directory as the bundle"
+        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or omit --platform-signed."
+        raise UserFacingError("copies.missing", reason, next_step)
     return found[0]

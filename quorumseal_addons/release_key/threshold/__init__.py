@@ -1,10 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An Ed25519 release key that no machine has: some of its holders' agents sign together.  Experimental.
+"""An experimental threshold release key: an Ed25519 key that never exists on any single computer.
 
-``group``, ``frost`` (RFC 9591) and ``sharing`` are the mathematics.  The coordinator's ``keeper`` asks
-``questions`` of those who are ``waiting``, for ``making`` and ``signing``, and sees no secret.  In the
-``service`` of ``agent run``, the ``holder`` answers them, and believes only its own replica.
+The agents of several key share holders each keep one share of the key. A threshold number of them cooperate
+to produce an ordinary Ed25519 signature. The cryptography is in three modules: ``ed25519_group`` has the
+group arithmetic, ``frost`` has FROST signing (RFC 9591), and ``dkg`` has distributed key generation (DKG) and
+resharing, which moves the same key to a new set of holders.
 
-``creation`` and ``hand_on_command`` are the commands, and ``succession`` says who is to hold the key.
-``kept`` is what a holder's home has.
+The coordinator relays all messages, which ``protocol`` defines, and never sees a secret. Its ``key_manager``
+reaches the agents through ``long_polling``, and uses ``dkg_orchestration`` to create or reshare a key and
+``signing`` to sign. In each agent, ``service`` polls for requests, and ``holder`` checks them against the
+agent's own replica of the log before it responds. ``share_storage`` keeps the holder's files, and
+``resharing`` determines which holders the policy requires.
+
+Users create a key through ``creation``, and agree to a change of holders through ``reshare_command``.
 """

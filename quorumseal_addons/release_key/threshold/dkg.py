@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How holders get their shares, while no machine ever has the key (SimplPedPop).
+"""Distributed key generation (DKG) and resharing, based on the SimplPedPop protocol.
 
-Each dealer deals a secret to all holders, and the key is the sum of these secrets.  For a new key, all
-holders deal.  To hand a key on, as many old holders as sign deal their shares to the new ones, and the public
-key stays.  The shares are encrypted, so all that is written here may be public: a share follows from it and
-its holder's agent key.
+Each dealer splits a secret into shares for all holders, and the private key is the sum of the dealers'
+secrets. That sum is never computed on any computer. For a new key, every holder is a dealer and contributes a
+random secret. For a reshare, a threshold number of the old holders split their existing shares among the new
+holders, so the public key stays the same.
+
+Shares are encrypted to the holders' agent keys, so every object in this module can be public. A holder
+recomputes their share from the public record of the DKG and their private agent key.
 """
 
 from collections.abc import Callable, Iterator
@@ -51,11 +54,11 @@ _DEALING: Final = b"quorumseal dealing\n"
 _HANDED_ON: Final = b"quorumseal handed on\n"
 _Signature: TypeAlias = Annotated[bytes, hex_format(64)]
 _EncryptedShare: TypeAlias = Annotated[bytes, hex_format(_SCALAR_BYTES + _CONTEXT_BYTES + 48)]
-"""A share and what it is for, which only its holder's agent key opens."""
+"""A share and a hash that binds it to its DKG session and dealer, encrypted to the holder's agent key."""
 
 
 class Participant(JsonObject):
-    """A signer who has a share, by the agent that keeps it."""
+    """A key share holder, identified by the signer's name and the public key of the signer's agent."""
 
     name: Name
     agent: Hash
@@ -66,54 +69,54 @@ class Participant(JsonObject):
 
 
 class DkgParams(JsonObject):
-    """Who gets shares, and how many of them sign."""
+    """The parameters of a DKG session: who receives shares, and how many holders are ``needed`` to sign."""
 
     organisation: Name
     needed: Annotated[int, Bounds(2, MAX_HOLDERS)]
     holders: Annotated[tuple[Participant, ...], Bounds(2, MAX_HOLDERS)]
     session: Hash
-    """Random, so that no dealing fits into another plan."""
+    """A random session ID, which prevents a contribution from being replayed in another session."""
     old_holders: tuple[Participant, ...] = ()
-    """Who hands an existing key on; none for a new key, which all holders deal."""
+    """The dealers who reshare an existing key. This is empty for a new key, for which all holders deal."""
 
     def __post_init__(self) -> None:
         names = {participant.name for participant in self.holders}
         if len(names) < len(self.holders) or self.needed > len(names):
-            raise ThresholdKeyError(f"{len(names)} holders cannot make {self.needed} parts")
+            raise ThresholdKeyError(f"{len(names)} distinct holders cannot form this {self.needed}-of-n key")
         if len({participant.name for participant in self.old_holders}) < len(self.old_holders):
-            raise ThresholdKeyError("an old holder deals twice")
+            raise ThresholdKeyError("an old holder is listed as a dealer twice")
 
     @property
     def dealers(self) -> tuple[Participant, ...]:
         return self.old_holders or self.holders
 
     def number_of(self, name: str) -> int:
-        """Return a holder's number, from 1 on."""
+        """Return a holder's participant number, which starts at 1."""
         for number, participant in enumerate(self.holders, start=1):
             if participant.name == name:
                 return number
-        raise ThresholdKeyError(f"{name} is no holder of this key")
+        raise ThresholdKeyError(f"{name} does not hold a share of this key")
 
 
 class DkgContribution(JsonObject):
-    """What one dealer deals: the public halves of a polynomial, and a share for each holder."""
+    """One dealer's contribution: commitments to a secret polynomial, and an encrypted share per holder."""
 
     dealer: Name
     commitments: tuple[Hash, ...]
     shares: tuple[_EncryptedShare, ...]
     proof: _Signature
-    """A signature by the dealt secret itself: its dealer knows it."""
+    """A proof of possession, signed with the dealer's secret itself, which prevents a rogue-key attack."""
     signature: _Signature
-    """By the dealer's agent, of that proof."""
+    """The signature of ``proof`` by the dealer's agent key, which authenticates the contribution."""
 
 
 class ThresholdKey(JsonObject):
-    """A key in shares, with the confirmations of all holders' agents."""
+    """The public record of a threshold key: its DKG parameters, contributions, and holder confirmations."""
 
     plan: DkgParams
     dealings: tuple[DkgContribution, ...]
     confirmations: tuple[Confirmation, ...] = ()
-    """In the order of the holders: each saw these dealings, and found its share right."""
+    """One signature per holder, in order, confirming that they saw these contributions and a valid share."""
 
     def __post_init__(self) -> None:
         due = [
@@ -123,7 +126,7 @@ class ThresholdKey(JsonObject):
             (contribution.dealer, len(contribution.commitments), len(contribution.shares))
             for contribution in self.dealings
         ]:
-            raise ThresholdKeyError("the dealings are not those of the plan")
+            raise ThresholdKeyError("the DKG contributions do not match the DKG parameters")
 
     @property
     def public_key(self) -> PublicKey:
@@ -131,17 +134,21 @@ class ThresholdKey(JsonObject):
 
     @property
     def digest(self) -> str:
-        """Name the plan and its dealings, without the confirmations."""
+        """The digest that identifies this set of shares. It does not cover the confirmations."""
         dealt: list[JsonValue] = [contribution.to_json() for contribution in self.dealings]
         return digest_of(write_json({"plan": self.plan.to_json(), "dealings": dealt}))
 
     @property
     def _commitments(self) -> list[bytes]:
-        return [add_points(each) for each in zip(*(d.commitments for d in self.dealings), strict=True)]
+        by_dealer = (contribution.commitments for contribution in self.dealings)
+        return [add_points(points) for points in zip(*by_dealer, strict=True)]
 
     @property
     def _confirmed_text(self) -> bytes:
-        """That of a new key stands for itself, so that the root can check it without these dealings."""
+        """The message that each holder signs to confirm the key.
+
+        For a new key, the policy administrators can verify this message without having the contributions.
+        """
         params = self.plan
         if params.old_holders:
             return _HANDED_ON + self.digest.encode()
@@ -153,14 +160,15 @@ class ThresholdKey(JsonObject):
         return confirmation_text(params.organisation, key, params.needed, agents, self.digest)
 
     def public_share(self, name: str) -> bytes:
+        """Return the public counterpart of a holder's share, which verifies their signature shares."""
         return evaluate_public(self._commitments, self.plan.number_of(name))
 
     def confirm(self, agent: Ed25519PrivateKey) -> bytes:
-        """Return the confirmation of a holder who has found no wrong dealer."""
+        """Sign a holder's confirmation. The caller must first check that every contribution is valid."""
         return agent.sign(self._confirmed_text)
 
     def find_unconfirmed(self) -> Iterator[str]:
-        """Yield the holders whose agents saw something else, or did not find their shares right."""
+        """Yield the names of the holders whose confirmation of this key is missing or invalid."""
         said = self._confirmed_text
         confirmed = dict(zip(self.plan.holders, self.confirmations, strict=False))
         for holder in self.plan.holders:
@@ -170,13 +178,14 @@ class ThresholdKey(JsonObject):
                 yield holder.name
 
     def check_confirmations(self) -> None:
-        """Refuse a key that not all holders' agents have confirmed."""
+        """Raise ``ThresholdKeyError`` unless the agent of every holder has confirmed this key."""
         if missing := [*self.find_unconfirmed()]:
             raise ThresholdKeyError(f"{', '.join(missing)} did not confirm this key")
 
 
 @lru_cache(maxsize=2)
 def read_shared_key(data: bytes) -> ThresholdKey:
+    """Parse the public record of a threshold key, without verifying its contributions or confirmations."""
     fields = FieldReader(read_json(data))
     made = ThresholdKey.read(fields)
     fields.require_all_read()
@@ -186,6 +195,7 @@ def read_shared_key(data: bytes) -> ThresholdKey:
 def deal_new_secret(
     params: DkgParams, dealer: str, agent: Ed25519PrivateKey, randomness: Callable[[int], bytes]
 ) -> DkgContribution:
+    """Return a dealer's contribution to a new key, based on a fresh random secret."""
     return _deal(params, dealer, agent, randomness, reduce_scalar(randomness(64)))
 
 
@@ -196,15 +206,15 @@ def hand_on(
     agent: Ed25519PrivateKey,
     randomness: Callable[[int], bytes],
 ) -> DkgContribution:
-    """Deal an old holder's share to the holders of the next plan."""
+    """Return a dealer's contribution to a reshare, which splits their old share among the new holders."""
     secret = multiply_scalars(_weight_of(old, params, dealer), open_share(old, dealer, agent))
     return _deal(params, dealer, agent, randomness, secret)
 
 
 def _weight_of(old: ThresholdKey, params: DkgParams, dealer: str) -> bytes:
-    """Return the factor of one old share; refuse old holders who do not have the key together."""
+    """Return the Lagrange coefficient for a dealer's share, after checking that enough old holders deal."""
     if len(params.old_holders) < old.plan.needed or not {*params.old_holders} <= {*old.plan.holders}:
-        raise ThresholdKeyError(f"it takes {old.plan.needed} holders to hand a key on")
+        raise ThresholdKeyError(f"resharing this key requires {old.plan.needed} of its current holders")
     numbers = [old.plan.number_of(participant.name) for participant in params.old_holders]
     return find_weight(old.plan.number_of(dealer), numbers)
 
@@ -245,14 +255,18 @@ def _context_of(params: DkgParams, dealer: str) -> bytes:
 
 
 def check_dealing(params: DkgParams, contribution: DkgContribution, old: ThresholdKey | None = None) -> None:
-    """Refuse a dealing that is wrong for all to see; of a key that is handed on, with its ``old`` shares."""
+    """Run the checks on a DKG contribution that require no secret, and raise an error if any check fails.
+
+    Args:
+        old: For a reshare, the previous record of the key. The dealer's secret must match their old share.
+    """
     dealer = next(
         (participant for participant in params.dealers if participant.name == contribution.dealer), None
     )
     if dealer is None:
-        raise ThresholdKeyError(f"{contribution.dealer} is no dealer of this key")
+        raise ThresholdKeyError(f"{contribution.dealer} is not a dealer for this key")
     if (len(contribution.commitments), len(contribution.shares)) != (params.needed, len(params.holders)):
-        raise ThresholdKeyError(f"{contribution.dealer} deals to others than the plan names")
+        raise ThresholdKeyError(f"the contribution of {contribution.dealer} does not match the parameters")
     for commitment in contribution.commitments:
         check_point(commitment)
     secret = PublicKey.from_raw(Scheme.ED25519, contribution.commitments[0])
@@ -266,11 +280,11 @@ def check_dealing(params: DkgParams, contribution: DkgContribution, old: Thresho
             _weight_of(old, params, contribution.dealer), old.public_share(contribution.dealer)
         )
         if due != contribution.commitments[0]:
-            raise ThresholdKeyError(f"{contribution.dealer} deals another secret than their share")
+            raise ThresholdKeyError(f"{contribution.dealer} reshared a secret that is not their key share")
 
 
 def find_wrong_dealers(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
-    """Yield the dealers whose dealing is wrong, or whose share for this holder is."""
+    """Yield the dealers whose contribution is invalid, or who sent an invalid share to holder ``name``."""
     for contribution in made.dealings:
         try:
             check_dealing(made.plan, contribution)
@@ -282,7 +296,7 @@ def find_wrong_dealers(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) 
 
 
 def open_share(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> bytes:
-    """Return a holder's share.  It is stored nowhere: the agent key opens what was dealt."""
+    """Decrypt and return a holder's secret key share, which is never stored in unencrypted form."""
     return add_scalars(_open(made.plan, contribution, name, agent) for contribution in made.dealings)
 
 
@@ -297,5 +311,5 @@ def _open(params: DkgParams, contribution: DkgContribution, name: str, agent: Ed
     except CryptoError:
         opened = b""
     if opened[_SCALAR_BYTES:] != _context_of(params, contribution.dealer):
-        raise ThresholdKeyError(f"the share that {contribution.dealer} dealt to {name} cannot be opened")
+        raise ThresholdKeyError(f"the share that {contribution.dealer} sent to {name} cannot be decrypted")
     return check_scalar(opened[:_SCALAR_BYTES])

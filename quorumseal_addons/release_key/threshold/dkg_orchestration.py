@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator has holders' agents make a key, or hand it on; it sees no secret."""
+"""Runs the rounds of distributed key generation (DKG) and resharing from the coordinator.
+
+The coordinator relays and checks the holders' public messages, and never sees a secret.
+"""
 
 from collections.abc import Mapping, Sequence
 from random import SystemRandom
@@ -23,11 +26,18 @@ from quorumseal_addons.release_key.threshold.long_polling import (
 from quorumseal_addons.release_key.threshold.protocol import HolderRequest, HolderResponse
 
 HOLDERS_SECONDS: Final = 3.0
-"""For holders whose agents are not there."""
+"""How long to wait for holders whose agents are not currently connected."""
 
 
 def make_key(room: HolderPollQueue, params: DkgParams, old: ThresholdKey | None = None) -> ThresholdKey:
-    """Have the dealers deal, check it, and have all holders confirm it; name those who do not take part."""
+    """Collect and check the dealers' contributions, and have every holder confirm the resulting key.
+
+    Args:
+        old: For a reshare, the previous record of the key.
+
+    Raises:
+        HoldersMissingError: A holder was unavailable, refused, or sent invalid data.
+    """
     dealings = {
         participant: _find_dealing(params, participant.name, answer, old)
         for participant, answer in _ask_all(room, params.dealers, HolderRequest(deal=params)).items()
@@ -51,7 +61,7 @@ def make_key(room: HolderPollQueue, params: DkgParams, old: ThresholdKey | None 
 def hand_key_on(
     room: HolderPollQueue, old: ThresholdKey, remaining: Sequence[Participant], params: DkgParams
 ) -> ThresholdKey:
-    """Return the next shares, once enough of the remaining holders have agreed by hand."""
+    """Reshare a key to the holders in ``params``, if enough ``remaining`` holders have explicitly agreed."""
     present = room.list_present()
     ready = [participant for participant in remaining if present.get(participant) == old.digest]
     answers = room.ask(room.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=params))
@@ -64,7 +74,8 @@ def hand_key_on(
                 for participant in others
             }
         )
-    # At random: the same ones again could be stopped for ever by one who agrees and deals nothing.
+    # The dealers are chosen at random. With a fixed choice, a holder who agrees but never contributes could
+    # block the reshare forever.
     dealers = SystemRandom().sample(agreeing, old.plan.needed)
     return make_key(room, replace(params, old_holders=tuple(dealers)), old)
 
@@ -72,7 +83,11 @@ def hand_key_on(
 def _ask_all(
     room: HolderPollQueue, holders: Sequence[Participant], question: HolderRequest
 ) -> Mapping[Participant, HolderResponse]:
-    """Only dealers can be accused.  Otherwise one holder could have all others blamed."""
+    """Send a request to all of ``holders``, and raise an error unless every holder complies.
+
+    An accusation of sending an invalid share counts only if it names a dealer. Otherwise, one holder could
+    put the blame on all other holders.
+    """
     taken = room.take(holders, len(holders), seconds=HOLDERS_SECONDS)
     if not taken:
         raise missing(dict.fromkeys({*holders} - room.list_present().keys(), HolderFailure.AWAY))
@@ -102,7 +117,7 @@ def _require_none(faults: Mapping[str, HolderFailure]) -> None:
 def _find_dealing(
     params: DkgParams, dealer: str, answer: HolderResponse, old: ThresholdKey | None
 ) -> DkgContribution | None:
-    """Return what a holder dealt; None if it is wrong for all to see."""
+    """Return the contribution in a dealer's response, or None if it is missing or fails the public checks."""
     contribution = answer.dealing
     if contribution is None or contribution.dealer != dealer:
         return None

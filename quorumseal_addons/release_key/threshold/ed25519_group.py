@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The prime-order group of Ed25519, as libsodium computes in it.
+"""Arithmetic in the prime-order group of Ed25519, implemented by libsodium.
 
-Secret scalars stay bytes: Python's own numbers take a time that depends on their value.
+Secret scalars are always represented as bytes. Arithmetic on Python integers is not constant-time, and could
+leak a secret through a timing side channel.
 """
 
 from collections.abc import Iterable, Sequence
@@ -18,21 +19,21 @@ _BYTES: Final = 32
 _ZERO: Final = bytes(_BYTES)
 
 multiply_base = bindings.crypto_scalarmult_ed25519_base_noclamp
-"""Return a scalar times the base point: the public half of a secret."""
+"""Multiply the base point by a scalar, which gives the public counterpart of a secret scalar."""
 reduce_scalar = bindings.crypto_core_ed25519_scalar_reduce
-"""Return 64 bytes as a scalar."""
+"""Reduce a 64-byte number modulo the group order to a scalar."""
 multiply_scalars = bindings.crypto_core_ed25519_scalar_mul
 
 
 class ThresholdKeyError(QuorumsealError):
-    """Something about a key in shares does not hold."""
+    """A value or request that involves a threshold key is invalid."""
 
     def __init__(self, detail: str) -> None:
         super().__init__("shares.refused", detail=detail)
 
 
 def write_scalar(number: int) -> bytes:
-    """Return a public number as a scalar."""
+    """Encode an integer as a scalar. This is not constant-time, so the integer must not be secret."""
     return (number % ORDER).to_bytes(_BYTES, "little")
 
 
@@ -44,33 +45,33 @@ def add_points(points: Iterable[bytes]) -> bytes:
     try:
         return reduce(bindings.crypto_core_ed25519_add, points)
     except CryptoError:
-        raise ThresholdKeyError("these are no points of Ed25519's curve") from None
+        raise ThresholdKeyError("a value is not a point on the Ed25519 curve") from None
 
 
 def multiply_point(scalar: bytes, point: bytes) -> bytes:
-    """Return a point times a scalar; refuse points outside the group, and the identity as the result."""
+    """Multiply a point by a scalar. Reject a point outside the group, and a result that is the identity."""
     try:
         return bindings.crypto_scalarmult_ed25519_noclamp(scalar, point)
     except CryptoError:
-        raise ThresholdKeyError("this is no point of Ed25519's group") from None
+        raise ThresholdKeyError("a value is not a valid point in the Ed25519 group") from None
 
 
 def check_scalar(data: bytes) -> bytes:
-    """Refuse zero, and any second spelling of a scalar."""
+    """Return ``data`` if it is the canonical encoding of a nonzero scalar, and raise an error otherwise."""
     if len(data) != _BYTES or data == _ZERO or reduce_scalar(data + _ZERO) != data:
-        raise ThresholdKeyError("this is no scalar of Ed25519")
+        raise ThresholdKeyError("a value is not a valid Ed25519 scalar")
     return data
 
 
 def check_point(data: bytes) -> bytes:
-    """Refuse points outside the group, the identity, and any second spelling of a point."""
+    """Return ``data`` if it canonically encodes a group element other than the identity, or else raise."""
     if len(data) != _BYTES or not bindings.crypto_core_ed25519_is_valid_point(data):
-        raise ThresholdKeyError("this is no point of Ed25519's group")
+        raise ThresholdKeyError("a value is not a valid point in the Ed25519 group")
     return data
 
 
 def find_weight(number: int, numbers: Iterable[int]) -> bytes:
-    """Return the factor of one holder's share when these holders sign (Lagrange, at zero)."""
+    """Return the Lagrange coefficient at zero for participant ``number`` among participants ``numbers``."""
     above = below = 1
     for other in set(numbers) - {number}:
         above, below = above * other % ORDER, below * (other - number) % ORDER
@@ -78,14 +79,14 @@ def find_weight(number: int, numbers: Iterable[int]) -> bytes:
 
 
 def evaluate(coefficients: Sequence[bytes], number: int) -> bytes:
-    """Return the value of a secret polynomial at a holder's number (Horner)."""
+    """Evaluate a secret polynomial at a holder's participant number, using Horner's method."""
     at = write_scalar(number)
     return reduce(
-        lambda value, each: add_scalars([multiply_scalars(value, at), each]), reversed(coefficients)
+        lambda value, term: add_scalars([multiply_scalars(value, at), term]), reversed(coefficients)
     )
 
 
 def evaluate_public(commitments: Sequence[bytes], number: int) -> bytes:
-    """Return that value times the base point, computed from the public halves of the coefficients."""
+    """Return the public counterpart of the result of ``evaluate``, using only the coefficient commitments."""
     powers = (write_scalar(number**power) for power in range(1, len(commitments)))
     return add_points([commitments[0], *map(multiply_point, powers, commitments[1:])])

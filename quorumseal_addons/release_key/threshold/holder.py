@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An agent's share of a release key.
+"""The agent's side of a threshold key: responds to the coordinator's signing and DKG requests.
 
-The coordinator asks, and is not believed.  The agent signs only what follows from a release that stands in
-its own replica, and deals and confirms shares only for the agents that the policy names.
+The coordinator is not trusted. The agent signs only messages that it derives itself from a release that is
+valid in its own replica of the log. It deals and confirms shares only for agents that the policy lists.
 """
 
 import os
@@ -51,23 +51,34 @@ from quorumseal_addons.release_key.threshold.resharing import (
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 
 MAX_NONCE_AGE: Final = timedelta(minutes=1)
-"""A machine that was put back to an earlier moment, with its memory, would use the same nonces again."""
+"""The lifetime of a nonce pair.
+
+A virtual machine that is restored from a memory snapshot would reuse its nonces, which reveals the key share.
+The short lifetime limits this risk.
+"""
 
 
 class KeyShareHolder:
-    """Answers one question after the other.  Nonces are in this object alone, for one question each."""
+    """Responds to the coordinator's requests one at a time, using this agent's key share.
+
+    Nonces exist only in this object's memory, and each pair is valid only for the next request.
+    """
 
     def __init__(self, host: AgentHost, now: Callable[[], datetime]) -> None:
         key = host.agent_key
         if not isinstance(key, Ed25519PrivateKey):
-            raise ThresholdKeyError("only an agent key in an Ed25519 file can keep a share")
+            raise ThresholdKeyError("a key share requires an agent key that is an Ed25519 key in a file")
         self._host, self._now, self._key = host, now, key
         self._kept, self._me = StoredShares(host.directory), Participant(name=host.name, agent=key.public.raw)
         self._nonces: tuple[Nonces, datetime] | None = None
         self._hold(self._kept.find_key())
 
     def make_call(self, answer: HolderResponse | None) -> HolderPoll:
-        """Return the next call, with new nonces."""
+        """Return the next poll for the coordinator, with a fresh nonce commitment if this agent has a share.
+
+        Args:
+            response: The response to the previous request, which the poll delivers.
+        """
         if self._made is None:
             return HolderPoll(answer=answer)
         nonces = Nonces(self._share, os.urandom)
@@ -75,7 +86,7 @@ class KeyShareHolder:
         return HolderPoll(answer=answer, shares=self._made.digest, commitment=nonces.commitment)
 
     def answer(self, question: bytes) -> HolderResponse:
-        """Answer a question, which may be hostile, or raise an error."""
+        """Check an untrusted, serialized ``HolderRequest`` and respond to it, or raise an error to refuse."""
         asked, nonces, self._nonces = read_object(question, HolderRequest), self._nonces, None
         with self._host.log() as (state, history):
             require_readable(state.settings)
@@ -95,10 +106,10 @@ class KeyShareHolder:
                 return HolderResponse(
                     dealing=hand_on(self._made, params, self._me.name, self._key, os.urandom)
                 )
-        raise ThresholdKeyError("this agent has no share, or you have not handed it on")
+        raise ThresholdKeyError("this agent has no key share, or you have not agreed to reshare the key")
 
     def _hold(self, made: ThresholdKey | None) -> None:
-        """A copy that was dealt to an earlier agent key of this home gives no share."""
+        """Decrypt this agent's share of a key. A key that was dealt to a previous agent key is ignored."""
         self._made = made if made and self._me in made.plan.holders else None
         self._share = open_share(self._made, self._me.name, self._key) if self._made else b""
 
@@ -108,21 +119,25 @@ class KeyShareHolder:
     def _confirm(self, made: ThresholdKey, state: LogState) -> HolderResponse:
         _check_plan(made.plan, state)
         if self._me not in made.plan.holders:
-            raise ThresholdKeyError("this agent is no holder of that key")
+            raise ThresholdKeyError("this agent is not a holder of that key")
         if wrong := tuple(find_wrong_dealers(made, self._me.name, self._key)):
             return HolderResponse(wrong_dealers=wrong)
         if made.plan.old_holders and not is_in_use(made, state.policy):
-            raise ThresholdKeyError("the dealt key is not the release key of the policy")
+            raise ThresholdKeyError("the reshared key is not the release key in the policy")
         return HolderResponse(confirmation=made.confirm(self._key))
 
     def _compare(self, sent: ThresholdKey | None, policies: list[Policy]) -> HolderResponse:
-        """Keep the later shares, and give a coordinator back what it has lost."""
+        """Synchronize this agent's record of the key with the coordinator's record.
+
+        The agent returns its own record if the coordinator's is missing or older. Otherwise, the agent stores
+        the coordinator's record, or deletes its own if a newer record no longer lists the agent as a holder.
+        """
         kept = self._made if self._made and is_in_use(self._made, policies[-1]) else None
         if kept and (sent is None or is_newer(kept, sent, policies)):
             return HolderResponse(newer=kept)
         if sent is not None:
             check_copy(sent, policies)
-            if self._me in sent.plan.holders:  # so one of the confirmations is this agent's own
+            if self._me in sent.plan.holders:  # In this case, the agent itself confirmed the record earlier.
                 self._kept.keep(sent)
                 self._hold(sent)
             elif kept and is_newer(sent, kept, policies):
@@ -140,50 +155,53 @@ class KeyShareHolder:
     ) -> bytes:
         (nonces, since), at = committed, self._now()
         if not timedelta(0) <= at - since <= MAX_NONCE_AGE:
-            raise ThresholdKeyError("the question comes too late: the clock has moved since")
+            raise ThresholdKeyError("the nonces for this request have expired, or the clock has changed")
         _check_signers(asked, made, state)
         ceremony_state = load_case(history, asked.request)
         if (
             not ceremony_state.is_committed
             or standing_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
         ):
-            raise ThresholdKeyError("the release does not stand in this machine's copy of the log")
+            raise ThresholdKeyError("the release is not valid according to this computer's copy of the log")
         check_may_sign(made.public_key, ceremony_state.ceremony, state.policy)
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
-            raise ThresholdKeyError("the log stands still, and may hide a revocation")
+            raise ThresholdKeyError("the log has no recent witnessed status, so a revocation could be hidden")
         messages = messages_of(state.root.organisation, ceremony_state.request, made.public_key)
         message = next((message for message in messages if digest_of(message) == asked.message), None)
         if message is None:
-            raise ThresholdKeyError("the release needs no such signature")
+            raise ThresholdKeyError("the message to sign does not belong to this release")
         commitments = {commitment.number: commitment.commitment for commitment in asked.signers}
         signing = SigningRound(made.public_key.raw, message, commitments)
         return signing.make_part(made.plan.number_of(self._me.name), self._share, nonces)
 
 
 def _check_plan(params: DkgParams, state: LogState) -> None:
-    """Refuse holders that are not agents of the policy in force; for a key in use, all but its own, too."""
+    """Check that the proposed holders are unblocked agents in the active policy.
+
+    For a reshare, the holders and the threshold must also be exactly what the policy specifies for the key.
+    """
     names = {participant.name for participant in params.holders}
     if params.organisation != state.root.organisation or params.holders != list_holders(state.policy, names):
-        raise ThresholdKeyError("these are not the agents that the policy names")
+        raise ThresholdKeyError("the proposed holders are not the agents that the policy lists")
     if any(key.key.id in state.blocked for key in agents_of(names, state.policy)):
-        raise ThresholdKeyError("a blocked agent would get a share")
+        raise ThresholdKeyError("a blocked agent would receive a key share")
     if params.old_holders and not is_handed_on(params, state.policy):
-        raise ThresholdKeyError("the policy names other holders of the release key")
+        raise ThresholdKeyError("the policy lists different holders for the release key")
 
 
 def _check_signers(asked: PartialSignRequest, made: ThresholdKey, state: LogState) -> None:
-    """Refuse to sign with others than enough of the holders whom the policy names now, each with one part."""
+    """Check that the signers are distinct, meet the threshold, and are holders under the active policy."""
     holders, numbers = (
         require_readable(state.settings).holders,
         [commitment.number for commitment in asked.signers],
     )
     if holders is None or not is_in_use(made, state.policy) or asked.shares != made.digest:
-        raise ThresholdKeyError("this is no share of the policy's release key")
+        raise ThresholdKeyError("the request does not match this agent's share of the policy's release key")
     signers = [
         participant for number, participant in enumerate(made.plan.holders, start=1) if number in numbers
     ]
     if len(signers) != len(numbers) or len(signers) < max(holders.needed, made.plan.needed):
-        raise ThresholdKeyError("enough holders have to sign, each with one part")
+        raise ThresholdKeyError("the request lists too few signers, or a duplicate or unknown signer")
     if not {*signers} <= {*list_holders(state.policy, holders.names)}:
-        raise ThresholdKeyError("one of the signers is no holder any more")
+        raise ThresholdKeyError("one of the signers is no longer a key share holder")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's side: it keeps the public copy of the key, and has it made, handed on and used."""
+"""The coordinator's side of a threshold key: stores its public record, and drives DKG and signing."""
 
 import os
 import threading
@@ -46,21 +46,24 @@ from quorumseal_addons.release_key.threshold.resharing import (
 from quorumseal_addons.release_key.threshold.signing import ThresholdSigner
 
 MAX_UNUSED_KEYS: Final = 10
-"""Of one member; the next displaces the first."""
+"""How many keys that no policy has listed are stored per administrator. The oldest key is deleted first."""
 ASK_AGAIN_SECONDS: Final = 5.0
-"""Between two questions whether holders have agreed, or what one of them keeps."""
+"""The minimum interval between attempts to reshare, and between attempts to synchronize with one holder."""
 SECOND_CHANCE_SECONDS: Final = 86400.0
-"""Once in this time, holders at fault are asked first: else nobody would learn that they are mended."""
+"""Once per interval, holders who failed earlier are asked first, so that their recovery is detected."""
 _HANDING_ON: Final = "new holders"
 
 
 class ThresholdKeyManager:
-    """One thread makes keys and hands them on, and another signs."""
+    """Creates, reshares, and signs with threshold keys by sending requests to the holders' agents.
+
+    A background thread creates and reshares keys. The thread that publishes signatures calls ``sign``.
+    """
 
     def __init__(self, host: SubscriberHost) -> None:
         self._host, self._room = host, HolderPollQueue()
         self._orders: dict[str, tuple[DkgParams, Future[bytes]]] = {}
-        """One for each member, so that all get their turn."""
+        """The pending key generation requests. Each administrator has at most one, so that none starves."""
         self._has_work = threading.Event()
         self._compared: dict[Participant, tuple[object, float]] = {}
         self._at_fault = set[Participant]()
@@ -70,6 +73,7 @@ class ThresholdKeyManager:
 
     @contextmanager
     def running(self) -> Iterator[None]:
+        """Run the background thread for the duration of the ``with`` block."""
         stop = threading.Event()
 
         def keep() -> None:
@@ -90,7 +94,7 @@ class ThresholdKeyManager:
             thread.join()
 
     def work(self) -> None:
-        """Fill one order, compare copies, and hand the key on if that is due."""
+        """Serve one key generation request, synchronize key records, and reshare if the holders changed."""
         if self._orders:
             member = next(iter(self._orders))
             self._fill(member, *self._orders.pop(member))
@@ -110,25 +114,32 @@ class ThresholdKeyManager:
                     self._store(hand_key_on(self._room, old, list_remaining(old.plan, state.policy), params))
 
     def sign(self, state: LogState, request: str, messages: Sequence[bytes]) -> dict[bytes, bytes]:
-        """Return the signatures for one release, or raise an error that names the missing holders."""
+        """Sign the messages of one release, and return the signatures by message.
+
+        Args:
+            request: The digest of the release request.
+
+        Raises:
+            HoldersMissingError: Too few holders provided valid signature shares.
+        """
         holders = require_readable(state.settings).holders
-        assert holders is not None  # noqa: S101 - the caller has looked
+        assert holders is not None  # noqa: S101 - The caller has checked that the policy has a threshold key.
         due, made = list_holders(state.policy, holders.names), self._find_key(holders.key)
         if made is None:
-            raise missing(dict.fromkeys(due, HolderFailure.AWAY))  # any of their agents brings it back
+            raise missing(dict.fromkeys(due, HolderFailure.AWAY))  # Any holder's agent can restore the record.
         if is_second_chance := time.monotonic() >= self._second_chance_at:
             self._second_chance_at = time.monotonic() + SECOND_CHANCE_SECONDS
         able = [holder for holder in made.plan.holders if holder in due]
         able.sort(key=lambda participant: (participant in self._at_fault) is not is_second_chance)
         key = ThresholdSigner(made, able, max(made.plan.needed, holders.needed), self._room, request)
         signatures = {message: key.sign(message) for message in messages}
-        for each in (key.honest | (self._at_fault - {*able})) - key.faults.keys():
-            self._at_fault.discard(each)
-            self._host.report(HOLDING, each.name, None)
-        for each, fault in key.faults.items():
-            self._at_fault.add(each)
-            with reporting(self._host, HOLDING, each.name):
-                raise missing({each: fault})
+        for holder in (key.honest | (self._at_fault - {*able})) - key.faults.keys():
+            self._at_fault.discard(holder)
+            self._host.report(HOLDING, holder.name, None)
+        for holder, fault in key.faults.items():
+            self._at_fault.add(holder)
+            with reporting(self._host, HOLDING, holder.name):
+                raise missing({holder: fault})
         return signatures
 
     def _take_order(self, call: AddOnCall) -> "Future[bytes]":
@@ -155,13 +166,16 @@ class ThresholdKeyManager:
         with self._host.log() as (_, history):
             used = {key.key.id for logged in all_policies(history) for key in logged.policy.release_keys}
         before = (self._host.get_value(HOLDING, f"made for {member}") or b"").decode().split()
-        unused = [each for each in (*before, newest) if each not in used]
-        for each in unused[:-MAX_UNUSED_KEYS]:
-            self._host.put_value(HOLDING, each, None)
+        unused = [key_id for key_id in (*before, newest) if key_id not in used]
+        for key_id in unused[:-MAX_UNUSED_KEYS]:
+            self._host.put_value(HOLDING, key_id, None)
         self._host.put_value(HOLDING, f"made for {member}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode())
 
     def _compare_copies(self, policy: Policy, key: str, names: Collection[str]) -> None:
-        """Bring holders their shares, and take back what a restored database lacks."""
+        """Send the key's record to holders who have a different record, and store any newer record they return.
+
+        This delivers new shares to the holders, and recovers the record after a database restore.
+        """
         made, now = self._find_key(key), time.monotonic()
         digest, due = made and made.digest, made.plan.holders if made else list_holders(policy, names)
         differing = []

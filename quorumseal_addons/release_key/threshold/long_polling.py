@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each running agent keeps one call open at the coordinator, and gets questions as answers."""
+"""Lets the coordinator send requests to key share holders by long polling.
+
+Agents accept no incoming connections. Instead, each running agent keeps one RPC open, and the coordinator
+completes that RPC with its next request. The agent delivers its response in the following RPC.
+"""
 
 from collections.abc import Collection, Mapping
 from concurrent.futures import Future, as_completed
@@ -23,11 +27,11 @@ from quorumseal_addons.release_key.threshold.protocol import (
 )
 
 MAX_ANSWER_SECONDS: Final = 5.0
-"""A silent holder is left out of the next attempt."""
+"""How long to wait for a response. A holder who does not respond is excluded from the next attempt."""
 
 
 class HolderFailure(StrEnum):
-    """Why a holder did not take part."""
+    """The reason why a key share holder did not take part in signing or key generation."""
 
     AWAY = "away"
     SILENT = "silent"
@@ -38,17 +42,17 @@ class HolderFailure(StrEnum):
 
 
 _FAULTS: Final = {
-    HolderFailure.AWAY: "no agent is running",
-    HolderFailure.SILENT: "no answer in time",
-    HolderFailure.REFUSED: "refused, and the agent there says why",
-    HolderFailure.LIED: "sent something wrong, so look at the machine",
-    HolderFailure.ACCUSED: "dealt a wrong share, as another holder says",
-    HolderFailure.UNDECIDED: "no release-key reshare yet",
+    HolderFailure.AWAY: "agent is not running",
+    HolderFailure.SILENT: "agent did not respond in time",
+    HolderFailure.REFUSED: "agent refused, see its output for the reason",
+    HolderFailure.LIED: "agent sent invalid data, so investigate that computer",
+    HolderFailure.ACCUSED: "agent sent an invalid share, according to another holder",
+    HolderFailure.UNDECIDED: "has not yet agreed to the reshare",
 }
 
 
 class HoldersMissingError(UserFacingError):
-    """Some holders did not take part."""
+    """An error that lists the key share holders who did not take part, grouped by reason."""
 
     def __init__(self, faults: Mapping[str, HolderFailure]) -> None:
         self.by_fault = {
@@ -57,20 +61,22 @@ class HoldersMissingError(UserFacingError):
             if (names := tuple(name for name in sorted(faults) if faults[name] is fault))
         }
         said = "; ".join(
-            f"{all_of(names)}: {_FAULTS[HolderFailure(each)]}" for each, names in self.by_fault.items()
+            f"{all_of(names)}: {_FAULTS[HolderFailure(fault)]}" for fault, names in self.by_fault.items()
         )
-        reason = f"The release key lacks holders ({said})" if said else "The release key has too few holders"
+        reason = "Not all required holders of the release key took part" + (f" ({said})" if said else "")
         is_undecided = HolderFailure.UNDECIDED in self.by_fault
         command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
-        super().__init__("add_on.holders", reason, "Holders run:", command=command, facts=self.by_fault)
+        next_step = "Ask the key share holders to run:"
+        super().__init__("add_on.holders", reason, next_step, command=command, facts=self.by_fault)
 
 
 def missing(faults: Mapping[Participant, HolderFailure]) -> HoldersMissingError:
+    """Return the error that reports these holders and their failures."""
     return HoldersMissingError({holder.name: fault for holder, fault in faults.items()})
 
 
 class PendingPoll(Frozen, eq=False):
-    """An agent's open call."""
+    """An agent's open long poll. Completing the ``request`` future sends a request to that agent."""
 
     shares: str | None
     commitment: bytes
@@ -78,7 +84,10 @@ class PendingPoll(Frozen, eq=False):
 
 
 class HolderPollQueue:
-    """The agents that wait for a question, and those that were asked.  A name counts only with its key."""
+    """Tracks the agents that are waiting for a request, and the agents that owe a response.
+
+    An agent is identified by both its name and its key, so an agent with a replaced key is a different agent.
+    """
 
     def __init__(self) -> None:
         self._changed = Condition()
@@ -86,13 +95,14 @@ class HolderPollQueue:
         self._asked: dict[Participant, Future[HolderResponse | None]] = {}
 
     def enter(self, call: AddOnCall) -> "Future[bytes]":
-        """Take an agent's answer, and return its next question."""
+        """Handle a poll: record the agent's previous response, and return a future for its next request."""
         holder, said = (
             Participant(name=call.caller, agent=call.key.raw),
             read_object(call.message, HolderPoll),
         )
         if said.shares:
-            read_commitment(said.commitment or b"")  # with a wrong one, the other holders would refuse
+            # Reject an invalid commitment now. Otherwise, it would make the honest holders refuse to sign.
+            read_commitment(said.commitment or b"")
         here = PendingPoll(shares=said.shares, commitment=said.commitment or b"", question=Future())
         with self._changed:
             if asked := self._asked.pop(holder, None):
@@ -102,14 +112,18 @@ class HolderPollQueue:
         return here.question
 
     def list_present(self) -> dict[Participant, str | None]:
-        """Return who waits, and with which shares."""
+        """Return the agents that are waiting, each with the digest of the set of shares that it uses."""
         with self._changed:
             return {holder: poll.shares for holder, poll in self._waiting.items() if not poll.question.done()}
 
     def take(
         self, holders: Collection[Participant], count: int, *, seconds: float, shares: str | None = None
     ) -> dict[Participant, PendingPoll]:
-        """Return so many of some holders once they wait, in their order; none if too few come."""
+        """Remove and return the polls of the first ``count`` of ``holders`` who are waiting.
+
+        The result is empty if fewer than ``count`` holders are waiting after ``seconds``. If ``shares`` is
+        given, only holders who use the set of shares with that digest are considered.
+        """
 
         def find_ready() -> list[Participant]:
             calls = (
@@ -135,9 +149,10 @@ class HolderPollQueue:
     def ask(
         self, taken: Mapping[Participant, PendingPoll], question: HolderRequest
     ) -> dict[Participant, HolderResponse]:
-        """Return the answers that come in time, in their order, unverified.
+        """Send a request to the given polls, and return the unverified responses in order of arrival.
 
-        An agent that was started again comes without one, and counts as silent.
+        A holder who does not respond in time is omitted. So is an agent that was restarted, because its next
+        poll contains no response.
         """
         asked, written = dict[Future[HolderResponse | None], Participant](), write_message(question)
         with self._changed:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator asks the holders of a key in shares, and what they answer.  Neither trusts the other."""
+"""The messages that the coordinator and key share holders exchange. Neither side trusts the other."""
 
 from typing import Annotated, Final, TypeAlias
 
@@ -9,54 +9,60 @@ from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_NEEDED_HOLDERS, Co
 from quorumseal_addons.release_key.threshold.dkg import DkgContribution, DkgParams, ThresholdKey
 
 HOLDING: Final = "key-shares"
-"""The add-on's name in a ``HolderPoll``."""
+"""The name of the add-on RPC that carries a ``HolderPoll``."""
 ORDERING: Final = "new-key-shares"
-"""Its name in a ``KeyGenerationRequest``."""
+"""The name of the add-on RPC that carries a ``KeyGenerationRequest``."""
 _Commitment: TypeAlias = Annotated[bytes, hex_format(64)]
 
 
 class NonceCommitment(JsonObject):
-    """The nonces that one holder has committed to."""
+    """One holder's FROST nonce commitment, with the holder's participant number."""
 
     number: Annotated[int, Bounds(1)]
     commitment: _Commitment
 
 
 class PartialSignRequest(JsonObject):
-    """It brings no message: each holder derives those from the release."""
+    """A request for a FROST signature share.
+
+    The request contains only the digest of the message. Each holder derives the message from the release.
+    """
 
     shares: Digest
-    """A key that was handed on has new ones."""
+    """The digest of the set of key shares to sign with, which changes whenever the key is reshared."""
     request: Digest
     message: Digest
     signers: Annotated[tuple[NonceCommitment, ...], Bounds(0, MAX_HOLDERS)]
 
 
 class StoredThresholdKey(JsonObject):
-    """The policy's key, unless the coordinator has lost it."""
+    """The coordinator's record of the policy's threshold key, or no key if the record has been lost."""
 
     key: ThresholdKey | None = None
 
 
 class HolderRequest(JsonObject):
-    """It has one of these."""
+    """A request from the coordinator to a key share holder. The coordinator sets exactly one field."""
 
     deal: DkgParams | None = None
-    """Deal a new secret, or hand the old key on, as the plan says."""
+    """Asks the holder for a DKG contribution, either to a new key or to a reshare."""
     agree: DkgParams | None = None
-    """Say whether this holder has agreed to hand the key on."""
+    """Asks whether the holder has agreed to reshare the key with these parameters."""
     confirm: ThresholdKey | None = None
-    """Check all dealings, and sign that they are right."""
+    """Asks the holder to check all DKG contributions and to sign a confirmation."""
     compare: StoredThresholdKey | None = None
-    """Keep this copy, or send a newer one."""
+    """Asks the holder to store this record of the key, or to return a newer record."""
     sign: PartialSignRequest | None = None
 
 
 class HolderResponse(JsonObject):
-    """What the question asks for; an error has none of it, and its holder's own agent says why."""
+    """A holder's response to a ``HolderRequest``.
+
+    An empty response is a refusal. The reason is printed only by the holder's own agent.
+    """
 
     wrong_dealers: Annotated[tuple[Name, ...], Bounds(0, MAX_HOLDERS)] = ()
-    """Those who dealt this holder a wrong share, as the holder says."""
+    """The dealers whom this holder accuses of sending an invalid share. The accusation is not verified."""
     agrees: bool | None = None
     dealing: DkgContribution | None = None
     confirmation: Confirmation | None = None
@@ -65,17 +71,17 @@ class HolderResponse(JsonObject):
 
 
 class HolderPoll(JsonObject):
-    """An agent answers the last question, and waits for the next."""
+    """An agent's long poll, which delivers the response to the previous request and waits for the next."""
 
     answer: HolderResponse | None = None
     shares: Digest | None = None
-    """Of which it has one."""
+    """The digest of the set of key shares from which this agent holds a share."""
     commitment: _Commitment | None = None
-    """To nonces for one signature."""
+    """A fresh nonce commitment, which is valid for one signature."""
 
 
 class KeyGenerationRequest(JsonObject):
-    """A member of the root wants a new key."""
+    """A policy administrator's request for a new threshold key with the given holders and threshold."""
 
     names: Annotated[frozenset[Name], Bounds(MIN_NEEDED_HOLDERS, MAX_HOLDERS)]
     needed: Annotated[int, Bounds(MIN_NEEDED_HOLDERS, MAX_HOLDERS)]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whose agents are to hold the key by a policy, and which of two sets of shares is the later."""
+"""Determines which agents should hold a threshold key, and which of two sets of shares is newer."""
 
 from collections.abc import Iterable, Sequence
 from itertools import takewhile
@@ -13,24 +13,25 @@ from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyEr
 
 
 def list_holders(policy: Policy, names: Iterable[str]) -> tuple[Participant, ...]:
-    """Return those of these signers who have an agent, in the order of every plan."""
+    """Return the named signers who have an agent, in the order that all DKG parameters use."""
     keys = ((key.name, load_key(key.key)) for key in agents_of(names, policy))
     return tuple(Participant(name=name, agent=key.raw) for name, key in keys if key)
 
 
 def list_remaining(params: DkgParams, policy: Policy) -> tuple[Participant, ...]:
-    """Return the holders whose agents the policy still lists: no others hand the key on."""
+    """Return the holders whose agents are still in the policy. Only these holders can reshare the key."""
     listed = list_holders(policy, (participant.name for participant in params.holders))
     return tuple(participant for participant in params.holders if participant in listed)
 
 
 def is_in_use(made: ThresholdKey, policy: Policy) -> bool:
+    """Return whether the given key is the threshold key that ``policy`` specifies."""
     holders = require_settings(policy).holders
     return holders is not None and holders.key == Key.of(made.public_key).id
 
 
 def is_handed_on(params: DkgParams, policy: Policy) -> bool:
-    """Whether the holders of a plan are those of the policy, by their agents and by number."""
+    """Return whether the DKG parameters have exactly the holders and threshold that ``policy`` specifies."""
     holders = require_settings(policy).holders
     return (holders and (list_holders(policy, holders.names), holders.needed)) == (
         params.holders,
@@ -39,9 +40,10 @@ def is_handed_on(params: DkgParams, policy: Policy) -> bool:
 
 
 def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]) -> bool:
-    """Whether the holders of these shares were those of the policy after the holders of the other ones.
+    """Return whether ``record`` matches the holders of a more recent policy than ``other`` does.
 
-    A policy that this version cannot read may have named either, so earlier policies then decide nothing.
+    ``policies`` is ordered from oldest to newest. The search stops at a policy that this version cannot read,
+    because that policy might match either record.
     """
     for policy in takewhile(has_readable_settings, reversed(policies)):
         if (fits := is_handed_on(made.plan, policy)) != is_handed_on(other.plan, policy):
@@ -50,10 +52,14 @@ def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]
 
 
 def check_copy(made: ThresholdKey, policies: Sequence[Policy]) -> None:
-    """Refuse what are not shares of the newest policy's key, dealt to the holders of some policy."""
+    """Verify the record of a threshold key that another party sent.
+
+    The record must be for the newest policy's key, list the holders of one of ``policies``, and have valid
+    confirmations and contributions.
+    """
     readable = filter(has_readable_settings, policies)
     if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, policy) for policy in readable):
-        raise ThresholdKeyError("these are not the shares of the policy's release key")
+        raise ThresholdKeyError("the received shares do not belong to the policy's release key")
     made.check_confirmations()
     for contribution in made.dealings:
-        check_dealing(made.plan, contribution)  # else holders could forge the shares of any key
+        check_dealing(made.plan, contribution)  # Otherwise, holders could forge a record for any public key.

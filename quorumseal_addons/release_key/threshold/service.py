@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""In ``agent run``.  Every agent waits for questions, since any may be asked to hold a new key."""
+"""The service in ``quorumseal agent run`` that responds to threshold key requests.
+
+Every agent polls for requests, because any agent may be chosen to hold a share of a new key.
+"""
 
 import sys
 import threading
@@ -17,14 +20,14 @@ from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
 from quorumseal_addons.release_key.threshold.protocol import HOLDING, HolderResponse, write_message
 
 WAIT_SECONDS: Final = 40.0
-"""Less than nonces last."""
+"""The duration of one long poll, which must be shorter than the lifetime of the poll's nonces."""
 MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS = 0.25, 8.0
 MAX_WARNINGS: Final = 20
-"""A coordinator can ask for ever."""
+"""This limit prevents a malicious coordinator from flooding the terminal with warnings."""
 
 
 def serve(host: AgentHost, stop: threading.Event) -> None:
-    """It waits in a thread of its own, so that no open call keeps the agent from ending."""
+    """Start polling in a daemon thread, so that an open long poll does not prevent the agent from exiting."""
     said = set[str]()
 
     def warn(text: str) -> None:
@@ -36,7 +39,10 @@ def serve(host: AgentHost, stop: threading.Event) -> None:
 
 
 def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) -> None:
-    """Answer questions until the end.  A full disk may get room again, and a coordinator come back."""
+    """Poll for requests and respond to them until ``stop`` is set.
+
+    Every error is retried with exponential backoff, because a full disk or an outage may be temporary.
+    """
     pause = MIN_PAUSE_SECONDS
     while not stop.is_set():
         try:
@@ -48,26 +54,28 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
                 answer = answer_or_refuse(holder, question, warn) if question else None
                 pause = MIN_PAUSE_SECONDS
                 if answer is None:
-                    stop.wait(pause)  # a coordinator that never waits must not keep this machine busy
+                    stop.wait(pause)  # A coordinator that responds instantly must not cause a busy loop.
         except QuorumsealError as failure:
-            if not failure.code.startswith(("coordinator.", "caller.", "add_on.")):  # the agent says these
+            # The agent's main loop already reports problems with the connection to the coordinator.
+            if not failure.code.startswith(("coordinator.", "caller.", "add_on.")):
                 warn(_explain(failure))
         except Exception as error:
-            warn(f"Your share of the release key is not used: {type(error).__name__}.")
+            warn(f"Your share of the release key cannot be used because of an error: {type(error).__name__}.")
         stop.wait(pause)
         pause = min(2 * pause, MAX_PAUSE_SECONDS)
 
 
 def answer_or_refuse(holder: KeyShareHolder, question: bytes, warn: Callable[[str], None]) -> HolderResponse:
+    """Return the holder's response to a request. If the holder refuses, warn and return an empty response."""
     try:
         answer = holder.answer(question)
     except QuorumsealError as error:
         warn(_explain(error))
         return HolderResponse()
     if answer.agrees is False:
-        warn("The policy gives the release key other holders. To agree, run: quorumseal release-key reshare")
+        warn("The policy changes the release key's holders. To agree, run: quorumseal release-key reshare")
     if answer.wrong_dealers:
-        warn(f"A wrong share of a release key was dealt in the name of {', '.join(answer.wrong_dealers)}.")
+        warn(f"Received an invalid release key share in the name of {', '.join(answer.wrong_dealers)}.")
     return answer
 
 

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a holder keeps in the home.  Nothing is secret: the share follows from it and the agent key."""
+"""The files that a key share holder keeps in the agent home directory.
+
+The files contain no unencrypted secrets. The key share is decrypted from them with the private agent key.
+"""
 
 from pathlib import Path
 
@@ -11,7 +14,7 @@ from quorumseal_addons.release_key.threshold.protocol import write_message
 
 
 class StoredShares:
-    """A copy of the key in shares, and the holder's yes to handing it on."""
+    """Stores the public record of a threshold key, and the holder's agreement to reshare that key."""
 
     def __init__(self, home: Path) -> None:
         self._copy, self._agreement = home / "key-shares.json", home / "key-shares.agreed"
@@ -28,12 +31,17 @@ class StoredShares:
         remove_file(str(self._copy))
 
     def has_agreed(self, policy: Policy, old: ThresholdKey) -> bool:
+        """Return whether the holder has agreed to reshare the key ``old`` under exactly this policy."""
         return self._agreement.exists() and self._agreement.read_bytes() == _agreement(policy, old)
 
     def agree(self, policy: Policy, old: ThresholdKey) -> None:
+        """Record that the holder agrees to reshare the key ``old`` to the holders that ``policy`` lists."""
         replace_file(str(self._agreement), _agreement(policy, old))
 
 
 def _agreement(policy: Policy, old: ThresholdKey) -> bytes:
-    """For one policy alone.  Else a yes to a holder who was removed would count if they are named again."""
+    """Return the content of the agreement file, which is valid for only one policy.
+
+    Otherwise, an old agreement would apply again if a holder were removed and later added back.
+    """
     return f"{policy.digest} {old.digest}".encode()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release key in shares signs like a private key, by asking as many holders as it takes."""
+"""Coordinates FROST signing, so that a threshold key can be used like an ordinary private key."""
 
 import time
 from collections import defaultdict
@@ -25,13 +25,16 @@ from quorumseal_addons.release_key.threshold.protocol import (
 )
 
 SIGNERS_SECONDS: Final = 3.0
-"""For holders who have to sign: they call again at once after each question."""
+"""How long to wait for enough holders to connect. A running agent polls again right after each request."""
 _MAX_DELAY_SECONDS: Final = 1.0
-"""Holders for whom the others waited longer, for one release, are asked last."""
+"""Holders who have delayed the signing of a release by more than this are asked last."""
 
 
 class ThresholdSigner:
-    """It signs for one release.  Its holders are asked in their order."""
+    """Signs the messages of one release by collecting signature shares from the key share holders.
+
+    Holders are asked in the given order. If a holder fails, the signer retries with the remaining holders.
+    """
 
     def __init__(
         self,
@@ -44,18 +47,18 @@ class ThresholdSigner:
         self._made, self._holders, self._needed = made, holders, needed
         self._room, self._request = room, request
         self.faults: dict[Participant, HolderFailure] = {}
-        """Who was silent, refused or lied: they are not asked again for this release."""
+        """The holders who timed out, refused, or sent invalid data. They are skipped for this release."""
         self.honest = set[Participant]()
-        """Who gave a right part."""
+        """The holders who contributed to a valid signature."""
         self._delays = defaultdict[Participant, float](float)
-        """How many seconds the others waited for each: one could always take as long as allowed."""
+        """The seconds spent waiting for each holder, which exposes a holder who always responds slowly."""
 
     @property
     def public(self) -> PublicKey:
         return self._made.public_key
 
     def sign(self, message: bytes) -> bytes:
-        """Return a signature; raise an error that names the holders if too few are left."""
+        """Return the signature of ``message``. Raise ``HoldersMissingError`` if too few holders take part."""
         signature, shares = None, self._made.digest
         while signature is None:
             left = [holder for holder in self._holders if holder not in self.faults]
@@ -64,12 +67,13 @@ class ThresholdSigner:
             taken = self._room.take(left, self._needed, seconds=seconds, shares=shares)
             if not taken:
                 present = self._room.list_present()
-                away = {each: HolderFailure.AWAY for each in left if present.get(each) != shares}
+                away = {holder: HolderFailure.AWAY for holder in left if present.get(holder) != shares}
                 raise missing(self.faults | away)
             signature = self._try_to_sign(message, taken)
         return signature
 
     def _try_to_sign(self, message: bytes, taken: Mapping[Participant, PendingPoll]) -> bytes | None:
+        """Run one signing round. If the round fails, record the responsible holders and return None."""
         numbers = {participant: self._made.plan.number_of(participant.name) for participant in taken}
         commitments = {numbers[participant]: call.commitment for participant, call in taken.items()}
         signing = SigningRound(self.public.raw, message, commitments)
@@ -78,26 +82,26 @@ class ThresholdSigner:
             request=self._request,
             message=digest_of(message),
             signers=tuple(
-                NonceCommitment(number=number, commitment=each) for number, each in commitments.items()
+                NonceCommitment(number=number, commitment=points) for number, points in commitments.items()
             ),
         )
         began, answers = time.monotonic(), self._room.ask(taken, HolderRequest(sign=question))
         parts = {participant: answer.part for participant, answer in answers.items() if answer.part}
         if len(parts) == len(taken):
             self._delays[[*answers][-1]] += time.monotonic() - began
-            with suppress(QuorumsealError):  # to check each part takes much longer
+            with suppress(QuorumsealError):  # Verifying the sum is much faster than verifying every share.
                 signature = signing.join_parts(
                     {numbers[participant]: part for participant, part in parts.items()}
                 )
                 self.public.verify(signature, message)
                 self.honest.update(parts)
                 return signature
-        for each in taken:
-            if each not in parts:
-                self.faults[each] = HolderFailure.REFUSED if each in answers else HolderFailure.SILENT
+        for holder in taken:
+            if holder not in parts:
+                self.faults[holder] = HolderFailure.REFUSED if holder in answers else HolderFailure.SILENT
                 continue
             try:
-                signing.check_part(numbers[each], parts[each], self._made.public_share(each.name))
+                signing.check_part(numbers[holder], parts[holder], self._made.public_share(holder.name))
             except QuorumsealError:
-                self.faults[each] = HolderFailure.LIED
+                self.faults[holder] = HolderFailure.LIED
         return None
