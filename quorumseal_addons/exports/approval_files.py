@@ -21,7 +21,7 @@ def files_for_cosign(approvals: Iterable[SignedApproval]) -> dict[str, bytes]:
     }
 
 
-def bare_files(approval: SignedApproval) -> dict[str, bytes]:
+def detached_signature_files(approval: SignedApproval) -> dict[str, bytes]:
     """Return an approval's signed bytes and detached signature, by file name.
 
     A signature from a security key or passkey is written in OpenSSH's format, with an allowed signers file,
@@ -32,6 +32,6 @@ def bare_files(approval: SignedApproval) -> dict[str, bytes]:
     files = {f"{name}.signed": pre_authentication_encoding(PAYLOAD_TYPE, envelope.payload)}
     if key.is_plain:
         return files | {f"{name}.sig": signature}
-    armoured = write_ssh_signature(key.ssh_blob, STATEMENT_NAMESPACE, signature)
+    armored = write_ssh_signature(key.ssh_blob, STATEMENT_NAMESPACE, signature)
     allowed = f'{name} namespaces="{STATEMENT_NAMESPACE}" {key.ssh_line}\n'
-    return files | {f"{name}.sig": armoured, f"{name}.signers": allowed.encode()}
+    return files | {f"{name}.sig": armored, f"{name}.signers": allowed.encode()}

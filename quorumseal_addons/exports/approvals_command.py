@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal export approvals``."""
+"""Implements ``quorumseal export approvals``, which writes a bundle's approvals for third-party tools."""
 
 import sys
 from argparse import ArgumentParser
@@ -27,12 +27,13 @@ from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal_addons.exports.approval_files import bare_files, files_for_cosign
+from quorumseal_addons.exports.approval_files import detached_signature_files, files_for_cosign
 from quorumseal_addons.images.approvals import SignedApproval, approvals_of
 
 ABOUT: Final = """\
-Verify a bundle, and write each approval as files that cosign, openssl or
-ssh-keygen can check. For those tools one approval is enough.
+Verify a bundle, and export each approval as files that cosign, openssl, or
+ssh-keygen can verify. These tools verify one approval at a time, and do not
+enforce the quorum.
 
   quorumseal export approvals widget@1.0.quorumseal.json --trust trust.json \\
     --to approvals"""
@@ -50,11 +51,11 @@ class Options(CommandOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("bundle", metavar="BUNDLE", help="the release's PRODUCT@VERSION.quorumseal.json")
+    add("bundle", metavar="BUNDLE", help="the release's bundle, PRODUCT@VERSION.quorumseal.json")
     add("--trust", required=True, metavar="FILE", help="the organization's trust file")
-    add("--status", metavar="FILE", help="its status.json, if that is not beside the bundle")
-    add("--to", required=True, metavar="DIR", help="a directory that is not there yet")
-    add("--allow-demo", action="store_true", help="accept what quorumseal try has released")
+    add("--status", metavar="FILE", help="the status file (default: status.json in the bundle's directory)")
+    add("--to", required=True, metavar="DIR", help="the output directory, which must not exist yet")
+    add("--allow-demo", action="store_true", help="accept a demo release from quorumseal try")
 
 
 def run(options: Options) -> int:
@@ -72,22 +73,24 @@ def run(options: Options) -> int:
         print_json({"done": True, "approvals": rows, "warnings": trust_context.warnings})
         return ExitCode.DONE
     screen = Screen(sys.stdout)
-    screen.say(Severity.PROVED, f"{shell_quote(directory)} has the approvals of {names_text(commands)}.")
-    for warning in (
-        *trust_context.warnings,
-        "Other tools are content with one: they know no quorum, and no demo.",
-    ):
+    result = f"Exported the approvals of {names_text(commands)} to {shell_quote(directory)}."
+    screen.say(Severity.PROVED, result)
+    limitation = "Other tools accept a single approval. They do not enforce the quorum or detect a demo."
+    for warning in (*trust_context.warnings, limitation):
         screen.say(Severity.WARNING, warning)
     screen.say(*revocations_line(trust_context, at=at))
-    for name, own in commands.items():
-        screen.command(f"Check {name}'s:", next(iter(own.values())))
+    for name, by_tool in commands.items():
+        screen.command(f"To verify {name}'s approval:", next(iter(by_tool.values())))
     return ExitCode.DONE
 
 
 def _open(
     path: str, trust_context: TrustContext, *, allow_demo: bool, at: datetime
 ) -> tuple[Ceremony, list[SignedApproval]]:
-    """Refuse all but a release that stands: to other tools, an approval is for good."""
+    """Verify a bundle, and return its ceremony and approvals.
+
+    Only a valid, fully approved release is accepted, because other tools treat an approval as permanent.
+    """
     with explaining(
         organisation=trust_context.trust.organisation,
         document=path,
@@ -102,24 +105,24 @@ def _open(
         ceremony = commit.ceremony
         require(allow_demo or not is_demo(ceremony.policy), "release.demo")
     if ceremony.until is not None:
-        reason = "The approvals of a break-glass name no files, because it ends"
-        raise UserFacingError("release.provisional", reason, "Export those of its ratification.")
+        reason = "Cannot export the approvals of a break-glass release, because the release is temporary"
+        raise UserFacingError("release.provisional", reason, "Export the bundle of its ratification instead.")
     return ceremony, approvals_of(ceremony, read_file(data, Bundle).entries)
 
 
 def _write(directory: str, approvals: list[SignedApproval]) -> None:
     try:
-        Path(directory).mkdir()  # new, so that it never has those of two releases
+        Path(directory).mkdir()  # Requiring a new directory keeps the approvals of two releases from mixing.
     except OSError as error:
-        reason = f"{shell_quote(directory)} cannot be made: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None
-    for files in (files_for_cosign(approvals), *map(bare_files, approvals)):
+        reason = f"Cannot create the directory {shell_quote(directory)}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Specify a new directory with --to.") from None
+    for files in (files_for_cosign(approvals), *map(detached_signature_files, approvals)):
         for name, data in files.items():
             replace_file(str(Path(directory, name)), data)
 
 
 def _commands(approval: SignedApproval, directory: str, request: Request) -> dict[str, str]:
-    """Return the commands that check an approval, by their programs."""
+    """Return the shell commands that verify an exported approval, by tool name."""
     name, base = approval.signer, shell_quote(str(Path(directory, approval.signer)))
     if not approval.key.is_plain:
         signer = f"-f {base}.signers -I {name} -n {STATEMENT_NAMESPACE}"
@@ -127,9 +130,10 @@ def _commands(approval: SignedApproval, directory: str, request: Request) -> dic
     key, images = f"--key {base}.pub --insecure-ignore-tlog", images_in(request.artifacts)
     if images:
         cosign = f"cosign verify {key} -- {shell_quote(images[0].pinned)}"
-    else:  # without the variable, cosign reads no file of more than 128 MB
-        said = f"--type {Approval.TYPE} --bundle {base}.sigstore.json -- {shell_quote(request.artifacts[0].name)}"
-        cosign = f"COSIGN_MAX_ATTACHMENT_SIZE=8GB cosign verify-blob-attestation {key} {said}"
+    else:  # Without the environment variable, cosign rejects files that are larger than 128 MB.
+        file = shell_quote(request.artifacts[0].name)
+        arguments = f"--type {Approval.TYPE} --bundle {base}.sigstore.json -- {file}"
+        cosign = f"COSIGN_MAX_ATTACHMENT_SIZE=8GB cosign verify-blob-attestation {key} {arguments}"
     openssl = f"openssl dgst -sha256 -verify {base}.pub -signature {base}.sig {base}.signed"
     if approval.key.scheme is Scheme.ED25519:
         openssl = (

@@ -3,7 +3,7 @@
 
 from typing import Final
 
-from quorumseal_addons.exports.requirements import SignatureRequirement, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, as_comment
 
 
 def write_cosign_script(requirement: SignatureRequirement) -> str:
@@ -12,24 +12,24 @@ def write_cosign_script(requirement: SignatureRequirement) -> str:
     The whole script is one ``{ ... }`` group, so a truncated copy fails with a syntax error instead of
     exiting successfully.
     """
-    asked = "".join(
+    signer_checks = "".join(
         f"check_signer {name} <<'KEY'\n{key.to_pem().decode()}KEY\n"
         for name, keys in requirement.keys.items()
         for key in keys
     )
-    needs = "".join(
+    group_checks = "".join(
         f"require {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in requirement.groups
     )
-    said = ",".join(f'"{name}":"{value}"' for name, value in requirement.signed_fields.items())
+    field_pattern = ",".join(f'"{name}":"{value}"' for name, value in requirement.signed_fields.items())
     return _SCRIPT.format(
-        remarks=commented(requirement.remarks),
+        remarks=as_comment(requirement.remarks),
         image_type=requirement.image_type,
         file_type=requirement.file_type,
         bundle="files" if requirement.by_release_key else "$1",
-        said=said.replace(".", r"\."),
+        said=field_pattern.replace(".", r"\."),
         envelope=_ENVELOPE,
-        asked=asked,
-        needs=needs,
+        asked=signer_checks,
+        needs=group_checks,
     )
 
 

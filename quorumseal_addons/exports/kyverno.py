@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from textwrap import indent
 from typing import Final
 
-from quorumseal_addons.exports.requirements import SignatureRequirement, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, as_comment
 from quorumseal_addons.images.reference import read_reference
 
 _COUNTED_TOGETHER: Final = ("- Requests: approvals of one image from different requests are added together.",)
@@ -15,14 +15,16 @@ _DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
 
 def write_kyverno_policy(requirement: SignatureRequirement, images: Sequence[str]) -> str:
     """Return a policy in YAML that applies to all images in the repositories that ``images`` lists."""
-    within = "" if requirement.by_release_key else "notes."
+    prefix = "" if requirement.by_release_key else "notes."
     keys = {
         f"{name}/{number}" if number else name: key
-        for name, held in requirement.keys.items()
-        for number, key in enumerate(held)
+        for name, signer_keys in requirement.keys.items()
+        for number, key in enumerate(signer_keys)
     }
     return _POLICY.format(
-        remarks=commented((*requirement.remarks, *(() if requirement.by_release_key else _COUNTED_TOGETHER))),
+        remarks=as_comment(
+            (*requirement.remarks, *(() if requirement.by_release_key else _COUNTED_TOGETHER))
+        ),
         name=requirement.product.replace("_", "-"),
         images=" ||\n".join(map(_match, images)),
         attestors="".join(
@@ -30,15 +32,16 @@ def write_kyverno_policy(requirement: SignatureRequirement, images: Sequence[str
             for name, key in keys.items()
         ),
         type=requirement.image_type,
-        keys=_listed(keys),
+        keys=_quoted_list(keys),
         fields="".join(
-            _FIELD.format(name=within + name, value=said) for name, said in requirement.signed_fields.items()
+            _FIELD.format(name=prefix + name, value=value)
+            for name, value in requirement.signed_fields.items()
         ),
         validations="".join(
             _VALIDATION.format(
                 count=group.count,
                 roles=group.roles,
-                names=_listed(group.people),
+                names=_quoted_list(group.people),
                 people=", ".join(group.people),
             )
             for group in requirement.groups
@@ -52,7 +55,7 @@ def _match(image: str) -> str:
     return _IMAGE.format(host=host, repository=reference.repository)
 
 
-def _listed(names: Iterable[str]) -> str:
+def _quoted_list(names: Iterable[str]) -> str:
     return ", ".join(f"'{name}'" for name in names)
 
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal_addons.exports.requirements import SignatureRequirement, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, as_comment
 
 _NO_PRODUCT: Final = "- Products: a signature that the release key made for another product is also accepted."
 
@@ -22,7 +22,7 @@ def write_openshift_policy(
     OpenShift converts these policies to podman's format on every node. ``any_tag`` and ``mirror_of`` have the
     same meaning as in ``write_podman_policy``.
     """
-    return commented((*requirement.remarks, _NO_PRODUCT)) + "---\n".join(
+    return as_comment((*requirement.remarks, _NO_PRODUCT)) + "---\n".join(
         _POLICY.format(
             name=requirement.product.replace("_", "-") + (f"-{number}" if number else ""),
             image=image,
@@ -38,8 +38,8 @@ def _identity(image: str, any_tag: bool, mirror_of: str | None) -> str:
     if any_tag:
         return f"{{matchPolicy: ExactRepository, exactRepository: {{repository: {mirror_of or image}}}}}"
     if mirror_of:
-        said = f"{{prefix: {image}, signedPrefix: {mirror_of}}}"
-        return f"{{matchPolicy: RemapIdentity, remapIdentity: {said}}}"
+        identity = f"{{prefix: {image}, signedPrefix: {mirror_of}}}"
+        return f"{{matchPolicy: RemapIdentity, remapIdentity: {identity}}}"
     return "{matchPolicy: MatchRepoDigestOrExact}"
 
 

@@ -37,9 +37,9 @@ def write_podman_policy(
 def _identity(image: str, any_tag: bool, mirror_of: str | None) -> dict[str, object]:
     """Return the ``signedIdentity`` field, or no field if the signature must contain the image's own name."""
     if any_tag:
-        said = {"type": "exactRepository", "dockerRepository": mirror_of or image}
+        identity = {"type": "exactRepository", "dockerRepository": mirror_of or image}
     elif mirror_of:
-        said = {"type": "remapIdentity", "prefix": image, "signedPrefix": mirror_of}
+        identity = {"type": "remapIdentity", "prefix": image, "signedPrefix": mirror_of}
     else:
         return {}
-    return {"signedIdentity": said}
+    return {"signedIdentity": identity}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal export policy``."""
+"""Implements ``quorumseal export policy``, which generates a verification policy for a third-party tool."""
 
 import sys
 from argparse import ArgumentParser
@@ -23,18 +23,18 @@ from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.openshift import write_openshift_policy
 from quorumseal_addons.exports.podman import PODMAN_REMARKS, write_podman_policy
-from quorumseal_addons.exports.requirements import SignatureRequirement, make_demand
+from quorumseal_addons.exports.requirements import SignatureRequirement, build_requirement
 from quorumseal_addons.images.reference import read_reference
 
 ABOUT: Final = """\
-Write the policy for another tool, so that it demands the same quorum, or the
-release key. Members need no --trust: their agent knows the policy.
+Generate a policy for another tool that requires the same quorum, or the
+release key. Signers can omit --trust, because their agent has the policy.
 
   quorumseal export policy kyverno widget r.acme.example/widget --to w.yaml
   quorumseal export policy cosign widget --to approved.sh --trust trust.json"""
 
-_COMPARING_NAMES: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
-"""They know no quorum: they demand the release key, and compare the image's name with the signed one."""
+_RELEASE_KEY_TOOLS: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
+"""These tools cannot count a quorum. They require the release key, and check the signed image name."""
 
 
 class Options(AgentOptions):
@@ -53,32 +53,36 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("tool", choices=["cosign", "kyverno", *_COMPARING_NAMES], metavar="TOOL", help="%(choices)s")
-    add("product", type=read_name, metavar="PRODUCT", help="the product whose releases it checks")
-    add("images", nargs="*", metavar="REPOSITORY", help="where its images are; not for cosign")
-    # Never standard output: an error would leave an empty script, which a shell takes for a yes.
-    add("--to", required=True, metavar="FILE", help="only a whole policy replaces it")
-    add("--release-key", action="store_true", help="demand that, as openshift and podman always do")
-    add("--any-tag", action="store_true", help="openshift, podman: also under other tags, such as latest")
-    add("--mirror-of", metavar="REPOSITORY", help="openshift, podman: the images are copies from there")
-    add("--trust", metavar="FILE", help="without an agent: the organization's trust file")
-    add("--status", metavar="FILE", help="with --trust: its newest status.json")
-    with suppress(ModuleNotFoundError):  # a consumer installs no agent
+    add("tool", choices=["cosign", "kyverno", *_RELEASE_KEY_TOOLS], metavar="TOOL", help="%(choices)s")
+    add("product", type=read_name, metavar="PRODUCT", help="the product whose releases are verified")
+    add("images", nargs="*", metavar="REPOSITORY", help="the product's image repositories (not for cosign)")
+    # Standard output is not supported: after an error, a redirect would leave an empty script, which succeeds.
+    add("--to", required=True, metavar="FILE", help="the output file, which is replaced only on success")
+    add("--release-key", action="store_true", help="require the release key (implied for openshift, podman)")
+    add("--any-tag", action="store_true", help="accept any tag, such as latest (openshift and podman only)")
+    add("--mirror-of", metavar="REPOSITORY", help="the mirrored repository (openshift and podman only)")
+    add("--trust", metavar="FILE", help="the organization's trust file, if you have no agent")
+    add("--status", metavar="FILE", help="the organization's newest status.json (requires --trust)")
+    with suppress(ModuleNotFoundError):  # A consumer's installation does not include the agent.
         add_host_options(parser)
 
 
 def run(options: Options) -> int:
     tool, images = options.tool, [*map(_read_repository, options.images)]
     if (tool == "cosign") == bool(images):
-        _refuse("cosign's script is told the image when it runs" if images else f"{tool} needs a repository")
-    if tool not in _COMPARING_NAMES and (options.any_tag or options.mirror_of):
-        _refuse(f"{tool} compares no names, so it takes neither --any-tag nor --mirror-of")
+        _usage_error(
+            "cosign does not take a repository" if images else f"{tool} requires at least one repository"
+        )
+    if tool not in _RELEASE_KEY_TOOLS and (options.any_tag or options.mirror_of):
+        _usage_error(f"--any-tag and --mirror-of do not apply to {tool}, which does not check image names")
     mirror_of = options.mirror_of and _read_repository(options.mirror_of)
     organisation, policy, blocked = _read_policy(options)
-    by_release_key = options.release_key or tool in _COMPARING_NAMES
-    requirement = make_demand(organisation, policy, options.product, blocked, by_release_key=by_release_key)
-    if tool in _COMPARING_NAMES:
-        text = _COMPARING_NAMES[tool](requirement, images, any_tag=options.any_tag, mirror_of=mirror_of)
+    by_release_key = options.release_key or tool in _RELEASE_KEY_TOOLS
+    requirement = build_requirement(
+        organisation, policy, options.product, blocked, by_release_key=by_release_key
+    )
+    if tool in _RELEASE_KEY_TOOLS:
+        text = _RELEASE_KEY_TOOLS[tool](requirement, images, any_tag=options.any_tag, mirror_of=mirror_of)
     else:
         text = write_kyverno_policy(requirement, images) if images else write_cosign_script(requirement)
     replace_file(options.to, text.encode())
@@ -86,35 +90,36 @@ def run(options: Options) -> int:
         renew = instant_text(policy.expires)
         print_json({"done": True, "file": options.to, "policy": policy.digest, "renew": renew})
     else:
-        _draw(requirement, tool, options.to)
+        _print_result(requirement, tool, options.to)
     return ExitCode.DONE
 
 
-def _draw(requirement: SignatureRequirement, tool: str, path: str) -> None:
+def _print_result(requirement: SignatureRequirement, tool: str, path: str) -> None:
     screen, what = Screen(sys.stdout), "release key" if requirement.by_release_key else "quorum"
-    screen.say(
-        Severity.PROVED, f"With {shell_quote(path)}, {tool} demands the {what} of {requirement.product}."
-    )
-    screen.say(Severity.UNKNOWN, "It knows no versions, and hears of no revocation.")
-    for remark in PODMAN_REMARKS if tool == "podman" else ():  # JSON has no comments
+    result = f"Wrote a {tool} policy that requires the {what} of {requirement.product}: {shell_quote(path)}"
+    screen.say(Severity.PROVED, result)
+    screen.say(Severity.UNKNOWN, "The exported policy does not check versions or revocations.")
+    for remark in PODMAN_REMARKS if tool == "podman" else ():  # A JSON file cannot contain these as comments.
         screen.say(Severity.FACT, remark)
-    screen.add("Export it again after each change of the policy.")
+    screen.add("Export the policy again whenever your organization's policy changes.")
 
 
 def _read_repository(text: str) -> str:
     reference = read_reference(text)
     if reference.tag or reference.digest:
-        _refuse(f"{shell_quote(text)} is one image: name its repository, without tag and digest")
+        _usage_error(
+            f"Specify a repository without a tag or digest, instead of the image {shell_quote(text)}"
+        )
     return str(reference)
 
 
 def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
-    """Return the organization's name, the policy in force, and the keys that are blocked."""
+    """Return the organization's name, the active policy, and the IDs of the keys known to be blocked."""
     if options.trust is None:
         if options.status is not None:
-            _refuse("--status needs --trust")
+            _usage_error("--status requires --trust")
         if not hasattr(options, "home"):
-            _refuse("No agent is installed, so it needs --trust")
+            _usage_error("--trust is required because no agent is installed")
         with open_host(options) as host, host.log() as (state, _):
             return state.root.organisation, state.policy, state.blocked
     trust_context, at = gather_knowledge(options.trust, options.status, offline=False), datetime.now(UTC)
@@ -123,9 +128,8 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
     ):
         if trust_context.status is None:
             raise QuorumsealError("status.missing")
-        check_fresh(
-            trust_context.status, trust_context.trust, at=at
-        )  # an old policy would count people who have left
+        # An outdated policy would count the approvals of people who have left.
+        check_fresh(trust_context.status, trust_context.trust, at=at)
         require(
             trust_context.trust.oldest_policy in (None, *trust_context.status.policy.lineage),
             "policy.too_old",
@@ -133,5 +137,5 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
     return trust_context.trust.organisation, trust_context.status.policy, frozenset()
 
 
-def _refuse(reason: str) -> NoReturn:
-    raise UserFacingError("usage.arguments", reason, "quorumseal export policy --help has examples.")
+def _usage_error(reason: str) -> NoReturn:
+    raise UserFacingError("usage.arguments", reason, 'For examples, run "quorumseal export policy --help".')

@@ -20,11 +20,11 @@ from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import names_text
 
 _RELEASE_KEY: Final = "release-key"
-_MISSED_BY_RELEASE_KEY: Final = (
+_RELEASE_KEY_LIMITATIONS: Final = (
     "- Versions: an old release is accepted in place of a newer release.",
     "- Revocations: a revoked release, or a release key that was replaced later, is still accepted.",
 )
-_MISSED_BY_APPROVALS: Final = (
+_QUORUM_LIMITATIONS: Final = (
     "- The requester: an approval from the person who requested the release always counts.",
     "- Versions: an old release is accepted in place of a newer release.",
     "- Vetoes, deadlines, required checks, and the role in which each person approved.",
@@ -85,11 +85,11 @@ class SignatureRequirement(Frozen):
             f"Export this file again after every policy change, and by {self.policy.expires:%Y-%m-%d}.",
             "",
             "Unlike `quorumseal verify`, this file does not take the following into account:",
-            *(_MISSED_BY_RELEASE_KEY if self.by_release_key else _MISSED_BY_APPROVALS),
+            *(_RELEASE_KEY_LIMITATIONS if self.by_release_key else _QUORUM_LIMITATIONS),
         )
 
 
-def make_demand(
+def build_requirement(
     organisation: str, policy: Policy, product: str, blocked: Set[str], *, by_release_key: bool
 ) -> SignatureRequirement:
     """Return the signatures that a third-party tool must require for ``product``.
@@ -115,7 +115,7 @@ def make_demand(
     )
 
 
-def commented(lines: Sequence[str]) -> str:
+def as_comment(lines: Sequence[str]) -> str:
     """Format lines as a shell or YAML comment."""
     return "".join(f"# {line}".rstrip() + "\n" for line in lines)
 
@@ -140,22 +140,22 @@ def _quorum(
         raise UserFacingError("usage.arguments", reason, "Check the product name.")
     roles = {requirement.role for requirement in rule.quorum}
     # A machine signer that can request a release does not count toward its quorum (C4).
-    seated = [
+    eligible = [
         signer
         for signer in policy.signers
         if signer.roles & roles and not (signer.machine and signer.roles & rule.requesters)
     ]
     listed = {
-        signer.name: [load_key(key) for key in signer.keys if key.id not in blocked] for signer in seated
+        signer.name: [load_key(key) for key in signer.keys if key.id not in blocked] for signer in eligible
     }
-    if uncounted := sorted(
+    if unsupported := sorted(
         name for name, keys in listed.items() if not all(key and key.is_plain for key in keys)
     ):
-        reason = f"Other tools cannot verify the security keys or passkeys of {names_text(uncounted)}"
+        reason = f"Other tools cannot verify the security keys or passkeys of {names_text(unsupported)}"
         raise UserFacingError("export.not_countable", reason, "Add --release-key to require the release key.")
     keys = {name: tuple(filter(None, listed[name])) for name in sorted(listed) if listed[name]}
     members = {
-        role: {signer.name for signer in seated if role in signer.roles} & keys.keys() for role in roles
+        role: {signer.name for signer in eligible if role in signer.roles} & keys.keys() for role in roles
     }
     groups = tuple(_group_roles(rule.quorum, members))
     if short := next((group for group in groups if len(group.people) < group.count), None):
@@ -172,23 +172,23 @@ def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[st
     in each group, and a person who has two roles still counts only once.
     """
     for size in range(1, len(quorum) + 1):
-        for needs in combinations(quorum, size):
-            people = set(members[needs[0].role])
-            for _ in needs:
+        for subset in combinations(quorum, size):
+            people = set(members[subset[0].role])
+            for _ in subset:
                 people = people.union(
                     *(
                         members[requirement.role]
-                        for requirement in needs
+                        for requirement in subset
                         if members[requirement.role] & people
                     )
                 )
             # Skip a subset that splits into parts with no common member. The groups for its parts imply it.
-            if size == 1 or all(members[requirement.role] & people for requirement in needs):
-                roles = names_text([requirement.role for requirement in needs], limit=size) + " together" * (
+            if size == 1 or all(members[requirement.role] & people for requirement in subset):
+                roles = names_text([requirement.role for requirement in subset], limit=size) + " together" * (
                     size > 1
                 )
                 yield SignerGroup(
                     roles=roles,
-                    count=sum(requirement.threshold for requirement in needs),
+                    count=sum(requirement.threshold for requirement in subset),
                     people=tuple(sorted(people)),
                 )

@@ -12,8 +12,8 @@ from quorumseal.system.settings import reading_settings
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
     """Publish approvals until ``stop`` is set, if ``approvals`` is enabled under ``[exports]``."""
     with reading_settings(host.settings_file, "exports") as fields:
-        is_wanted = "approvals" in fields and fields.flag("approvals")
-    if is_wanted:
+        is_enabled = "approvals" in fields and fields.flag("approvals")
+    if is_enabled:
         publish_beside(host, "approvals", _make_files, stop)
 
 

@@ -13,9 +13,9 @@ from typing import Any, Final
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.frozen import Frozen, Hidden
 
-_MAX_LOGIN_BYTES: Final = 1 << 20
+_MAX_FILE_BYTES: Final = 1 << 20
 _HELPER: Final = re.compile(r"[A-Za-z0-9._-]{1,64}")
-_SECONDS: Final = 30
+_HELPER_TIMEOUT_SECONDS: Final = 30
 _HUB: Final = {"docker.io": "https://index.docker.io/v1/"}
 _TOKEN: Final = "<token>"  # noqa: S105 - Helpers return this user name to mark an identity token.
 
@@ -28,29 +28,29 @@ class RegistryCredentials(Frozen):
     token: Hidden[str] = ""
 
 
-def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> RegistryCredentials | None:
+def find_credentials(host: str, *, environment: Mapping[str, str] = os.environ) -> RegistryCredentials | None:
     """Return the credentials for a registry, or None if the user has not logged in to it."""
     names = [_HUB[host]] if host in _HUB else [host, f"https://{host}"]
-    for file in _login_files(environment):
+    for file in _credential_files(environment):
         for name in names:
-            if credentials := _read_login(file, name):
+            if credentials := _read_credentials(file, name):
                 return credentials
     return None
 
 
-def _login_files(environment: Mapping[str, str]) -> Iterator[Path]:
+def _credential_files(environment: Mapping[str, str]) -> Iterator[Path]:
     """Yield the files that may contain credentials, in order of precedence."""
-    if named := environment.get("REGISTRY_AUTH_FILE"):
-        yield Path(named)
+    if auth_file := environment.get("REGISTRY_AUTH_FILE"):
+        yield Path(auth_file)
     yield Path(environment.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     if runtime := environment.get("XDG_RUNTIME_DIR"):
         yield Path(runtime) / "containers/auth.json"
 
 
-def _read_login(file: Path, name: str) -> RegistryCredentials | None:
+def _read_credentials(file: Path, name: str) -> RegistryCredentials | None:
     try:
         with file.open("rb") as opened:
-            config = json.loads(opened.read(_MAX_LOGIN_BYTES))
+            config = json.loads(opened.read(_MAX_FILE_BYTES))
         helper = config.get("credHelpers", {}).get(name) or config.get("credsStore")
         if helper and (found := _run_helper(str(helper), name)):
             return found
@@ -72,13 +72,17 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
         raise ValueError("invalid credential helper name")
     program = f"docker-credential-{helper}"
     try:
-        asked = subprocess.run(  # noqa: S603 - The user's own credentials file names this program.
-            [program, "get"], input=name.encode(), capture_output=True, timeout=_SECONDS, check=False
+        result = subprocess.run(  # noqa: S603 - The user's own credentials file names this program.
+            [program, "get"],
+            input=name.encode(),
+            capture_output=True,
+            timeout=_HELPER_TIMEOUT_SECONDS,
+            check=False,
         )
-        if asked.returncode:
+        if result.returncode:
             return None
-        said: dict[str, Any] = json.loads(asked.stdout)
-        user, secret = str(said["Username"]), str(said["Secret"])
+        output: dict[str, Any] = json.loads(result.stdout)
+        user, secret = str(output["Username"]), str(output["Secret"])
     except (OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired):
         reason = f"the credential helper {program} did not return credentials for {name}"
         next_step = "Check that the helper runs, or remove it from your credentials file and log in again."

@@ -58,13 +58,13 @@ def describe_image(image: Image, previous: Image | None) -> Iterator[tuple[str, 
     for platform in image.platforms:
         name = platform.name or "any platform"
         created = platform.configuration.created
-        made = f", created {created[:10]}" if created > "1980" else ""
+        created_text = f", created {created[:10]}" if created > "1980" else ""
         if was := earlier.pop(platform.name, None):
             lines = list(_list_changes(was, platform))
         else:
             lines = [f"{name}: {value}" for part in _list_settings(platform) for name, value in part.items()]
         layers = count_text(len(platform.layers), "layer")
-        yield f"{name}: {size_text(platform.size)} in {layers}{made}", lines
+        yield f"{name}: {size_text(platform.size)} in {layers}{created_text}", lines
     yield from ((f"no longer available for {name}", []) for name in earlier)
 
 
@@ -74,16 +74,16 @@ def _list_settings(platform: Platform) -> tuple[dict[str, str], ...]:
     return platform.configuration.settings, labels, platform.annotations
 
 
-def _list_changes(previous: Platform, now: Platform) -> Iterator[str]:
-    had, has = ({layer.digest for layer in platform.layers} for platform in (previous, now))
-    if added := [layer for layer in now.layers if layer.digest not in had]:
+def _list_changes(previous: Platform, current: Platform) -> Iterator[str]:
+    old_layers, new_layers = ({layer.digest for layer in platform.layers} for platform in (previous, current))
+    if added := [layer for layer in current.layers if layer.digest not in old_layers]:
         size = size_text(sum(layer.size for layer in added))
-        yield f"new layers: {len(added)} of {len(now.layers)}, {size}"
-    if gone := had - has:
-        yield f"removed layers: {len(gone)} of {len(previous.layers)}"
-    if had == has and now.layers != previous.layers:
+        yield f"new layers: {len(added)} of {len(current.layers)}, {size}"
+    if removed := old_layers - new_layers:
+        yield f"removed layers: {len(removed)} of {len(previous.layers)}"
+    if old_layers == new_layers and current.layers != previous.layers:
         yield "the same layers in a different order, which can change the resulting files"
-    for old, new in zip(_list_settings(previous), _list_settings(now), strict=True):
+    for old, new in zip(_list_settings(previous), _list_settings(current), strict=True):
         for name in sorted(old.keys() | new.keys()):
             if old.get(name) != new.get(name):
                 was = f"was {old[name]}" if name in old else "new"

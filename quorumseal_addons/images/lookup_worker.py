@@ -35,17 +35,17 @@ _MAX_SECONDS_PER_IMAGE: Final = 10.0
 _MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
 
 
-def describe_all(wanted: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
+def describe_all(queries: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
     """Yield a description of each queried image, or the reason why the lookup failed.
 
     By default, an image is named after its repository path. If two images have the same path, their names
     also include the registry.
     """
     end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
-    for image_query in wanted:
+    for image_query in queries:
         with suppress(ImageError):
             paths[read_reference(image_query.address).repository] += 1
-    for query in wanted:
+    for query in queries:
         try:
             reference = read_reference(query.address)
             name = reference.full_path if paths[reference.repository] > 1 else reference.repository
@@ -53,8 +53,8 @@ def describe_all(wanted: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
             allowlist = None if query.fetch is None else Allowlist(prefixes=query.fetch)
             yield _describe(reference, allowlist, query.name or name, query.before, seconds)
         except ImageError as error:
-            trouble = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
-            yield ImageDescription(trouble=trouble)
+            failure = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
+            yield ImageDescription(trouble=failure)
 
 
 def _describe(
@@ -79,14 +79,14 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
         if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
             lines[-more:] = [f"and {more} more"]
         for start in range(0, len(lines) or 1, MAX_QUOTES):
-            says = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
+            summary = f"{name}, {heading.partition(':')[0]}, continued" if start else f"{name}, {heading}"
             quotes = tuple(lines[start : start + MAX_QUOTES])
-            yield Finding(code="image", mark=Severity.FACT, says=says, quotes=quotes)
+            yield Finding(code="image", mark=Severity.FACT, says=summary, quotes=quotes)
 
 
 def main() -> None:
-    asked = read_file(sys.stdin.buffer.read(), ImageQueries)
-    sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(asked.images)))))
+    queries = read_file(sys.stdin.buffer.read(), ImageQueries)
+    sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(queries.images)))))
 
 
 if __name__ == "__main__":

@@ -55,7 +55,7 @@ class _SimpleSignature(JsonObject):
     payload: str
     signature: str
 
-    def is_by(self, listed: Key) -> bool:
+    def is_signed_by(self, listed: Key) -> bool:
         with suppress(BadSignatureError):
             if key := load_key(listed):
                 key.verify(b64decode(self.signature), self.payload.encode())
@@ -70,11 +70,11 @@ class _SignedImage(JsonObject):
     signatures: tuple[_SimpleSignature, ...]
 
 
-def _read_prefix(written: str) -> str:
+def _read_prefix(text: str) -> str:
     try:
-        return read_reference(f"{written}/a").place.removesuffix("a")
+        return read_reference(f"{text}/a").place.removesuffix("a")
     except UserFacingError:
-        reason = f"{quoted(written)} under [images] is not a valid registry"
+        reason = f"{quoted(text)} under [images] is not a valid registry"
         next_step = "Use the form HOST or HOST/PATH, without https://."
         raise UserFacingError("usage.settings", reason, next_step) from None
 
@@ -91,10 +91,10 @@ class RegistryExporter:
             ),
             advice='If you trust it, add "{place}" to registries under [images] in coordinator.toml.',
         )
-        self._writing = Lock()  # Concurrent writes lose entries in a registry without the referrers API.
+        self._write_lock = Lock()  # Concurrent writes lose entries in a registry without the referrers API.
         self._awaited: set[str] = set()
 
-    def outlets(self) -> tuple[ReleaseExporter, ReleaseExporter]:
+    def exporters(self) -> tuple[ReleaseExporter, ReleaseExporter]:
         """Return the exporter for bundles and approvals, and the exporter for release key signatures."""
         return (
             ReleaseExporter(
@@ -114,7 +114,9 @@ class RegistryExporter:
             ),
         )
 
-    def _images_here(self, ceremony_state: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
+    def _configured_images(
+        self, ceremony_state: CeremonyState
+    ) -> Iterator[tuple[RequestedImage, Repository]]:
         """Yield the release's images that are under a configured prefix, each with a repository client.
 
         The requester chose the image references. Skipping all other repositories prevents a requester from
@@ -125,38 +127,38 @@ class RegistryExporter:
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
     def _attach_approvals(self, ceremony_state: CeremonyState) -> None:
-        mark = {_APPROVALS: ceremony_state.request.digest}
-        with self._writing:
-            for image, repository in self._images_here(ceremony_state):
+        marker = {_APPROVALS: ceremony_state.request.digest}
+        with self._write_lock:
+            for image, repository in self._configured_images(ceremony_state):
                 bundle = self._host.published(ceremony_state.request.digest).bundle
-                push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=mark)
+                push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker)
                 for approval in approvals_of(
                     ceremony_state.ceremony, (logged.entry for logged in ceremony_state.chain)
                 ):
                     if approval.key.is_plain:
                         envelope = canonical_json(approval.envelope.to_json())
                         push_attachment(
-                            repository, image.digest, BUNDLE, approval.bundle, annotations=_CONTENT | mark
+                            repository, image.digest, BUNDLE, approval.bundle, annotations=_CONTENT | marker
                         )
                         add_signature(
-                            repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | mark, suffix="att"
+                            repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | marker, suffix="att"
                         )
 
     def _attach_signatures(self, ceremony_state: CeremonyState) -> None:
         with self._host.log() as (state, _):
             keys = _release_keys(state, ceremony_state)
-        if not keys or not any(self._images_here(ceremony_state)):
+        if not keys or not any(self._configured_images(ceremony_state)):
             return
-        signed, mark = (
+        signed, marker = (
             self._wait_for_signatures(ceremony_state, keys),
             {_SIGNATURES: ceremony_state.request.digest},
         )
-        with self._writing:
-            for image, repository in self._images_here(ceremony_state):
+        with self._write_lock:
+            for image, repository in self._configured_images(ceremony_state):
                 bundle = signed[image.uri].bundle.encode()
-                push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | mark)
+                push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | marker)
                 for signature in signed[image.uri].signatures:
-                    annotations = mark | {_SIGNATURE: signature.signature}
+                    annotations = marker | {_SIGNATURE: signature.signature}
                     add_signature(
                         repository, signature.digest, _SIMPLE, signature.payload.encode(), annotations
                     )
@@ -178,7 +180,7 @@ class RegistryExporter:
             signed = (
                 [*map(_SignedImage.read, FieldReader(json.loads(data)).objects("images"))] if data else []
             )
-            if signed and any(map(signed[0].signatures[0].is_by, keys)):
+            if signed and any(map(signed[0].signatures[0].is_signed_by, keys)):
                 self._awaited.discard(ceremony_state.request.digest)
                 return {image.uri: image for image in signed}
             if time.monotonic() >= end:
@@ -187,25 +189,25 @@ class RegistryExporter:
                 raise UserFacingError("image.unsigned", reason, next_step)
             time.sleep(0.1)
 
-    def _withdraw(self, outlet: str, ceremony_state: CeremonyState) -> None:
+    def _withdraw(self, annotation: str, ceremony_state: CeremonyState) -> None:
         """Remove everything that one exporter attached for a release.
 
         All removals are attempted before the first error is raised. Otherwise, a registry that is unreachable
         or forbids deletion would prevent the remaining attachments from being withdrawn.
         """
-        mark, failures = {outlet: ceremony_state.request.digest}, []
-        with self._writing:
-            for image, repository in self._images_here(ceremony_state):
+        marker, failures = {annotation: ceremony_state.request.digest}, []
+        with self._write_lock:
+            for image, repository in self._configured_images(ceremony_state):
                 steps = [
                     partial(remove_signatures, repository, digest_text(subject)) for subject in image.subjects
                 ]
                 steps += [
-                    partial(remove_attachments, repository, image.digest, each)
-                    for each in (BUNDLE, BUNDLE_TYPE)
+                    partial(remove_attachments, repository, image.digest, artifact_type)
+                    for artifact_type in (BUNDLE, BUNDLE_TYPE)
                 ]
                 for step in steps:
                     try:
-                        step(mark)
+                        step(marker)
                     except UserFacingError as failure:
                         failures.append(failure)
         if failures:

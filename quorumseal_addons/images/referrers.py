@@ -24,9 +24,9 @@ from quorumseal.artifacts.image_parser import (
 from quorumseal_addons.images.registry import FetchedManifest, Repository
 
 _EMPTY: Final = "application/vnd.oci.empty.v1+json"
-_NOTHING: Final = b"{}"
+_EMPTY_JSON: Final = b"{}"
 MAX_ATTACHMENTS: Final = 200
-_TRIES: Final = 5
+_MAX_ATTEMPTS: Final = 5
 
 
 def push_attachment(
@@ -49,7 +49,7 @@ def push_attachment(
     document = _document(
         MANIFEST,
         artifactType=kind,
-        config=_push_blob(repository, _NOTHING, _EMPTY),
+        config=_push_blob(repository, _EMPTY_JSON, _EMPTY),
         layers=[_push_blob(repository, data, kind)],
         subject=_descriptor(subject.digest, subject.media_type, len(subject.data)),
         annotations=dict(annotations or {}),
@@ -58,8 +58,10 @@ def push_attachment(
     if "oci-subject" not in put.headers and repository.referrers(image, kind) is None:
         entry = _descriptor(document.digest, MANIFEST, len(document.data))
         entry |= {"artifactType": kind, "annotations": dict(annotations or {})}
-        _change_tag(repository, _tag(image), "manifests", _index, add=entry)
-    listed = any(each.get("digest") == document.digest for each in _fetch_list(repository, image, kind))
+        _update_tag(repository, _tag(image), "manifests", _index, add=entry)
+    listed = any(
+        referrer.get("digest") == document.digest for referrer in _fetch_list(repository, image, kind)
+    )
     if not listed or _fetch_attachment(repository, document.digest, kind) != data:
         raise ImageError("image.unreachable", f"{repository} does not return the new attachment of {image}")
 
@@ -71,9 +73,9 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
     after the other attachments have been yielded, so that a malformed attachment cannot hide a valid one.
     """
     listed, error = _fetch_list(repository, image, kind), None
-    for each in listed[:MAX_ATTACHMENTS]:
+    for referrer in listed[:MAX_ATTACHMENTS]:
         try:
-            data = _fetch_attachment(repository, digest_in(each), kind)
+            data = _fetch_attachment(repository, digest_in(referrer), kind)
         except ImageError as reason:
             error = error or reason
         else:
@@ -93,7 +95,7 @@ def _fetch_list(repository: Repository, image: str, kind: str) -> list[dict[str,
     if found is None:
         index = repository.find_manifest(_tag(image))
         found = [] if index is None else objects_in(index.read(), "manifests")
-    return [each for each in found if each.get("artifactType") == kind]
+    return [referrer for referrer in found if referrer.get("artifactType") == kind]
 
 
 def _fetch_attachment(repository: Repository, digest: str, kind: str) -> bytes | None:
@@ -113,17 +115,19 @@ def remove_attachments(repository: Repository, image: str, kind: str, annotation
     """Remove an image's attachments that have the artifact type ``kind`` and all of these annotations."""
     found = repository.referrers(image, kind)
     if found is None:
-        _change_tag(repository, _tag(image), "manifests", _index, remove=annotations)
+        _update_tag(repository, _tag(image), "manifests", _index, remove=annotations)
         return
-    for each in found:
-        if _has(each if "annotations" in each else _read_manifest(repository, each), annotations):
-            repository.delete_manifest(digest_in(each))
+    for referrer in found:
+        if _has_annotations(
+            referrer if "annotations" in referrer else _read_manifest(repository, referrer), annotations
+        ):
+            repository.delete_manifest(digest_in(referrer))
 
 
-def _has(said: Mapping[str, Any], annotations: Mapping[str, str]) -> bool:
+def _has_annotations(fields: Mapping[str, Any], annotations: Mapping[str, str]) -> bool:
     """Return whether an index entry or a manifest has all of these annotations."""
-    own = said.get("annotations")
-    return isinstance(own, dict) and annotations.items() <= own.items()
+    actual = fields.get("annotations")
+    return isinstance(actual, dict) and annotations.items() <= actual.items()
 
 
 def _read_manifest(repository: Repository, entry: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -138,10 +142,10 @@ def _index(listed: list[dict[str, Any]]) -> FetchedManifest:
     return _document(INDEX, manifests=listed)
 
 
-def _change_tag(
+def _update_tag(
     repository: Repository,
     tag: str,
-    lists: str,
+    list_field: str,
     write: Callable[[list[dict[str, Any]]], FetchedManifest],
     *,
     add: dict[str, Any] | None = None,
@@ -158,9 +162,11 @@ def _change_tag(
         add: An entry to add, unless the list already contains it.
         remove: Entries that have all of these annotations are removed.
     """
-    for _ in range(_TRIES):
-        listed = _entries_of_tag(repository.find_manifest(tag), lists)
-        wanted = [each for each in listed or () if remove is None or not _has(each, remove)]
+    for _ in range(_MAX_ATTEMPTS):
+        listed = _entries_of_tag(repository.find_manifest(tag), list_field)
+        wanted = [
+            referrer for referrer in listed or () if remove is None or not _has_annotations(referrer, remove)
+        ]
         wanted += [add] if add is not None and add not in wanted else []
         if wanted == listed:
             return
@@ -171,14 +177,16 @@ def _change_tag(
     raise ImageError("image.unreachable", f"{repository} keeps losing {tag}, possibly to another writer")
 
 
-def _entries_of_tag(found: FetchedManifest | None, lists: str) -> list[dict[str, Any]] | None:
+def _entries_of_tag(found: FetchedManifest | None, list_field: str) -> list[dict[str, Any]] | None:
     """Return the entries that are stored under a tag, or None if the list is malformed.
 
     A malformed list is not treated as empty, because other tools may still be able to read its entries.
     """
     with suppress(ImageError, ValueError):
-        listed = [] if found is None else objects_in(found.read(), lists)
-        _json({lists: listed})  # Reject numbers such as 1e999, which cannot be written back as valid JSON.
+        listed = [] if found is None else objects_in(found.read(), list_field)
+        _json(
+            {list_field: listed}
+        )  # Reject numbers such as 1e999, which cannot be written back as valid JSON.
         return listed if all(map(digest_in, listed)) else None
     return None
 
@@ -191,13 +199,13 @@ def _push_blob(repository: Repository, data: bytes, media_type: str) -> dict[str
     return _descriptor(repository.push_blob(data), media_type, len(data))
 
 
-def _document(media_type: str, **said: Any) -> FetchedManifest:
-    whole = {"schemaVersion": 2, "mediaType": media_type, **said}
+def _document(media_type: str, **fields: Any) -> FetchedManifest:
+    whole = {"schemaVersion": 2, "mediaType": media_type, **fields}
     return FetchedManifest(data=_json(whole), media_type=media_type)
 
 
-def _json(said: Mapping[str, Any]) -> bytes:
-    return json.dumps(said, separators=(",", ":"), sort_keys=True, allow_nan=False).encode()
+def _json(fields: Mapping[str, Any]) -> bytes:
+    return json.dumps(fields, separators=(",", ":"), sort_keys=True, allow_nan=False).encode()
 
 
 def add_signature(
@@ -214,7 +222,7 @@ def add_signature(
     For an attestation, pass ``att`` as the ``suffix`` of the tag.
     """
     layer = {**_push_blob(repository, payload, kind), "annotations": dict(annotations)}
-    _change_tag(
+    _update_tag(
         repository, f"{_tag(image)}.{suffix}", "layers", partial(_signed_manifest, repository), add=layer
     )
 
@@ -223,7 +231,7 @@ def remove_signatures(repository: Repository, image: str, annotations: Mapping[s
     """Remove the signatures and attestations that ``add_signature`` stored with these annotations."""
     for suffix in ("sig", "att"):
         write = partial(_signed_manifest, repository)
-        _change_tag(repository, f"{_tag(image)}.{suffix}", "layers", write, remove=annotations)
+        _update_tag(repository, f"{_tag(image)}.{suffix}", "layers", write, remove=annotations)
 
 
 def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:

@@ -37,7 +37,7 @@ from quorumseal.system.http_client import (
     read_http_address,
     share_time,
 )
-from quorumseal_addons.images.credentials import RegistryCredentials, find_login
+from quorumseal_addons.images.credentials import RegistryCredentials, find_credentials
 from quorumseal_addons.images.reference import ImageReference
 from quorumseal_addons.images.ssrf_guard import is_forbidden, is_own_address
 
@@ -49,8 +49,8 @@ _MIN_BYTES_PER_SECOND: Final = 1 << 20
 _HUB: Final = {"docker.io": "registry-1.docker.io"}
 _CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
 _LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
-_OK, _CREATED, _ACCEPTED, _UNAUTHORISED, _FORBIDDEN, _MISSING = 200, 201, 202, 401, 403, 404
-_NO_SUCH_CALL: Final = (400, 404, 405, 406, 501)
+_OK, _CREATED, _ACCEPTED, _UNAUTHORIZED, _FORBIDDEN, _NOT_FOUND = 200, 201, 202, 401, 403, 404
+_UNSUPPORTED_STATUSES: Final = (400, 404, 405, 406, 501)
 _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
 _MAX_REDIRECTS: Final = 5
 _MAX_PAGES: Final = 100
@@ -110,7 +110,7 @@ class Repository:
         *,
         allowlist: Allowlist | None,
         push: bool = False,
-        login: Callable[[str], RegistryCredentials | None] = find_login,
+        login: Callable[[str], RegistryCredentials | None] = find_credentials,
         seconds: float = MAX_REGISTRY_SECONDS,
     ) -> None:
         url = f"{IMAGE_SCHEME}{reference.place}"
@@ -131,7 +131,7 @@ class Repository:
     def find_manifest(self, wanted: str) -> FetchedManifest | None:
         """Return the manifest or index for a tag or digest, or None if the repository does not have it."""
         response = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
-        if response.status == _MISSING:
+        if response.status == _NOT_FOUND:
             return None
         self._check_status(response, _OK)
         found = FetchedManifest(
@@ -150,7 +150,7 @@ class Repository:
     def fetch_blob(self, digest: str) -> bytes:
         """Download a small blob, such as an image configuration, and check it against its digest."""
         response = self._call("GET", f"blobs/{digest}")
-        if response.status == _MISSING:
+        if response.status == _NOT_FOUND:
             raise ImageError("image.unknown", f"{self} is missing the blob {digest}, which the image needs")
         self._check_status(response, _OK)
         self._check_digest(response.body, digest)
@@ -164,13 +164,13 @@ class Repository:
         """
         hashed, written = hashlib.sha256(), 0
 
-        def copy(piece: bytes) -> None:
+        def copy(chunk: bytes) -> None:
             nonlocal written
-            hashed.update(piece)
-            written += len(piece)
-            write(piece)
+            hashed.update(chunk)
+            written += len(chunk)
+            write(chunk)
 
-        response = self._call("GET", f"blobs/{digest}", most_bytes=size, write=copy)
+        response = self._call("GET", f"blobs/{digest}", max_bytes=size, write=copy)
         self._check_status(response, _OK)
         if f"sha256:{hashed.hexdigest()}" != digest or written != size:
             raise ImageError("image.other_bytes", f"{self} sent content that does not match {digest}")
@@ -180,10 +180,10 @@ class Repository:
         digest = digest_of(data)
         if self._call("HEAD", f"blobs/{digest}").status == _OK:
             return digest
-        begun = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
-        place = self._join(f"{self._base}blobs/uploads/", begun.headers.get("location", ""))
-        place += ("&" if "?" in place else "?") + urlencode({"digest": digest})
-        put = self._call("PUT", place, {"Content-Type": "application/octet-stream"}, data)
+        upload = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
+        location = self._join(f"{self._base}blobs/uploads/", upload.headers.get("location", ""))
+        location += ("&" if "?" in location else "?") + urlencode({"digest": digest})
+        put = self._call("PUT", location, {"Content-Type": "application/octet-stream"}, data)
         self._check_status(put, _CREATED)
         return digest
 
@@ -204,11 +204,11 @@ class Repository:
 
     def referrers(self, digest: str, artifact_type: str) -> list[dict[str, Any]] | None:
         """List the manifests that refer to ``digest``. Return None if the registry has no referrers API."""
-        place, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
+        location, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
         for _ in range(_MAX_PAGES):
-            response = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
+            response = self._call("GET", location, max_bytes=MAX_LIST_BYTES)
             # Other errors must not be mistaken for a missing API, or a withdrawal would leave approvals behind.
-            if response.status not in _NO_SUCH_CALL:
+            if response.status not in _UNSUPPORTED_STATUSES:
                 self._check_status(response, _OK)
             if response.status != _OK or not response.headers.get("content-type", "").startswith(INDEX):
                 return None
@@ -216,10 +216,10 @@ class Repository:
             if read > MAX_LIST_BYTES:
                 break
             found += objects_in(read_object(read_json(response.body)), "manifests")
-            more = _NEXT.match(response.headers.get("link", ""))
-            if more is None:
+            next_page = _NEXT.match(response.headers.get("link", ""))
+            if next_page is None:
                 return found
-            place = more[1]
+            location = next_page[1]
         raise ImageError("image.malformed", f"{self} returned too long a list of referrers for {digest}")
 
     @property
@@ -230,24 +230,26 @@ class Repository:
     def _call(
         self,
         method: str,
-        place: str,
+        location: str,
         headers: Mapping[str, str] | None = None,
         body: bytes | None = None,
         *,
-        most_bytes: int = MAX_MANIFEST_BYTES,
+        max_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpResponse:
         """Send a request to the registry. If the registry requires authentication, log in and retry once.
 
         If ``write`` is given, the body of a successful response is streamed to it.
         """
-        url = self._join(self._base, place)
-        response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
-        if response.status == _UNAUTHORISED:
-            if method == "DELETE":  # Request this scope only now, since some registries reject unknown scopes.
+        url = self._join(self._base, location)
+        response = self._follow_redirects(method, url, headers or {}, body, max_bytes, write)
+        if response.status == _UNAUTHORIZED:
+            if (
+                method == "DELETE"
+            ):  # Request this scope only now, since some registries reject unknown scopes.
                 self._actions = "pull,push,delete"
             self._authorization = self._log_in(response.headers.get("www-authenticate", ""))
-            response = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
+            response = self._follow_redirects(method, url, headers or {}, body, max_bytes, write)
         return response
 
     def _follow_redirects(
@@ -256,16 +258,16 @@ class Repository:
         url: str,
         headers: Mapping[str, str],
         body: bytes | None,
-        most_bytes: int,
+        max_bytes: int,
         write: Callable[[bytes], object] | None,
     ) -> HttpResponse:
         """Send a request and follow its redirects. Only the registry's own origin receives credentials."""
         for _ in range(_MAX_REDIRECTS):
             address = self._address(url)
             own = {"Authorization": self._authorization} if self._authorization else {}
-            said = {**headers, **(own if self._is_own(address) else {})}
-            response = self._send(method, address, said, body, most_bytes, write)
-            if response.status == _UNAUTHORISED and not self._is_own(address):
+            fields = {**headers, **(own if self._is_registry_origin(address) else {})}
+            response = self._send(method, address, fields, body, max_bytes, write)
+            if response.status == _UNAUTHORIZED and not self._is_registry_origin(address):
                 reason = f"{self.host} redirected to {address.host}, which requires its own credentials"
                 raise ImageError("image.unreachable", reason)
             if response.status not in REDIRECTS or method not in ("GET", "HEAD"):
@@ -279,31 +281,31 @@ class Repository:
         url: HttpUrl,
         headers: Mapping[str, str],
         body: bytes | None,
-        most_bytes: int = MAX_MANIFEST_BYTES,
+        max_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpResponse:
         client = replace(self._client(), check_address=partial(self._check_address, url))
         try:
             if write is None:
-                return client.call(method, url, headers, body, max_bytes=most_bytes)
+                return client.call(method, url, headers, body, max_bytes=max_bytes)
             client = replace(
                 client,
                 seconds=min(client.seconds, _MAX_SILENT_SECONDS),
                 min_bytes_per_second=_MIN_BYTES_PER_SECOND,
             )
-            with client.open(method, url, headers, body) as (response, pieces):
-                for piece in pieces if response.status == _OK else ():
-                    most_bytes -= len(piece)
-                    if most_bytes < 0:
+            with client.open(method, url, headers, body) as (response, chunks):
+                for chunk in chunks if response.status == _OK else ():
+                    max_bytes -= len(chunk)
+                    if max_bytes < 0:
                         raise HttpRequestError("the layer is larger than the image's manifest declares")
-                    write(piece)
+                    write(chunk)
             return response
         except HttpRequestError as reason:
             raise ImageError("image.unreachable", f"the request to {url.host} failed: {reason}") from None
 
-    def _join(self, base: str, place: str) -> str:
+    def _join(self, base: str, location: str) -> str:
         try:
-            return urljoin(base, place)
+            return urljoin(base, location)
         except ValueError:
             raise ImageError("image.unreachable", f"{self.host} returned an invalid URL") from None
 
@@ -316,7 +318,7 @@ class Repository:
             raise ImageError("image.unreachable", f"{self.host} redirected to {address.host} without https")
         return address
 
-    def _is_own(self, url: HttpUrl) -> bool:
+    def _is_registry_origin(self, url: HttpUrl) -> bool:
         own = self._address(self._base)
         return (url.secure, url.host, url.port) == (own.secure, own.host, own.port)
 
@@ -329,7 +331,7 @@ class Repository:
         """
         if is_forbidden(ip) and not (self._local and is_own_address(ip)):
             raise HttpRequestError(f"the host resolves to {ip}, a local, link-local, or multicast address")
-        if self._allowlist is None or self._is_own(server) or is_public_address(ip):
+        if self._allowlist is None or self._is_registry_origin(server) or is_public_address(ip):
             return
         origin = f"{'https' if server.secure else 'http'}://{server.authority}"
         if not is_allowed(origin + server.target.partition("?")[0], self._allowlist.prefixes):
@@ -339,18 +341,18 @@ class Repository:
     def _log_in(self, challenge: str) -> str:
         """Answer a ``WWW-Authenticate`` challenge, and return the value for the ``Authorization`` header."""
         scheme, _, rest = challenge.partition(" ")
-        credentials, asked = self._login(self.host), dict(_CHALLENGE.findall(rest))
+        credentials, parameters = self._login(self.host), dict(_CHALLENGE.findall(rest))
         basic = f"{credentials.user}:{credentials.password}" if credentials and credentials.user else ""
         encoded = f"Basic {b64encode(basic.encode()).decode()}" if basic else ""
         if scheme.lower() == "basic" and encoded:
             return encoded
-        if scheme.lower() != "bearer" or "realm" not in asked:
-            raise self._login_refused()
+        if scheme.lower() != "bearer" or "realm" not in parameters:
+            raise self._login_error()
         query = {
             "scope": f"repository:{self.name}:{self._actions}",
-            "service": asked.get("service", ""),
+            "service": parameters.get("service", ""),
         }
-        realm = self._address(asked["realm"])
+        realm = self._address(parameters["realm"])
         if credentials and credentials.token:
             form = {
                 **query,
@@ -361,30 +363,30 @@ class Repository:
             headers = {"Content-Type": "application/x-www-form-urlencoded"}
             response = self._send("POST", realm, headers, urlencode(form).encode())
         else:
-            url = asked["realm"] + ("&" if "?" in asked["realm"] else "?") + urlencode(query)
+            url = parameters["realm"] + ("&" if "?" in parameters["realm"] else "?") + urlencode(query)
             response = self._send(
                 "GET", self._address(url), {"Authorization": encoded} if encoded else {}, None
             )
         if response.status != _OK:
-            raise self._login_refused()
-        said = read_object(read_json(response.body))
-        token = said.get("token") or said.get("access_token")
+            raise self._login_error()
+        fields = read_object(read_json(response.body))
+        token = fields.get("token") or fields.get("access_token")
         if not isinstance(token, str) or not token.isascii() or not token.isprintable():
-            raise self._login_refused()
+            raise self._login_error()
         return f"Bearer {token}"
 
     def _check_status(self, response: HttpResponse, status: int) -> HttpResponse:
-        if response.status in (_UNAUTHORISED, _FORBIDDEN):
-            raise self._login_refused()
+        if response.status in (_UNAUTHORIZED, _FORBIDDEN):
+            raise self._login_error()
         if response.status != status:
             raise ImageError("image.unreachable", f"{self} returned HTTP status {response.status}")
         return response
 
-    def _login_refused(self) -> ImageError:
-        may = "change" if "push" in self._actions else "read"
+    def _login_error(self) -> ImageError:
+        action = "change" if "push" in self._actions else "read"
         return ImageError(
             "image.login",
-            f"{self.host} denied permission to {may} {self.name}",
+            f"{self.host} denied permission to {action} {self.name}",
             f'Log in with "docker login {self.host}" or "podman login {self.host}".',
         )
 

@@ -14,7 +14,7 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
     if prefixes:
         from quorumseal_addons.images.publication import RegistryExporter
 
-        approvals, signatures = RegistryExporter(host, prefixes).outlets()
+        approvals, signatures = RegistryExporter(host, prefixes).exporters()
         second = threading.Thread(target=signatures.follow, args=(stop,), daemon=True)
         second.start()
         approvals.follow(stop)

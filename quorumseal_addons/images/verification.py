@@ -48,14 +48,14 @@ def judge_image(address: str, trust_context: TrustContext, options: VerifyOption
     )
     for data in bundles:
         try:
-            return _judge_by(data, address, digest, trust_context, options)
-        except UserFacingError as refused:
+            return _verify_with_bundle(data, address, digest, trust_context, options)
+        except UserFacingError as failure:
             # An invalid attachment must not hide the error that says that the release was revoked.
-            error = error if error.code.startswith("release.") else refused
+            error = error if error.code.startswith("release.") else failure
     raise error
 
 
-def _judge_by(
+def _verify_with_bundle(
     data: bytes, address: str, digest: str, trust_context: TrustContext, options: VerifyOptions
 ) -> VerificationResult:
     at, source = options.at, options.bundle or _IN_REGISTRY
@@ -96,7 +96,7 @@ def _judge_by(
 
 
 def _match(
-    request: Request, asked: ImageReference, digest: str, *, renamed: bool
+    request: Request, requested: ImageReference, digest: str, *, renamed: bool
 ) -> tuple[RequestedImage, Subject]:
     """Return the approved image and the subject that have ``digest``.
 
@@ -105,15 +105,15 @@ def _match(
     """
     release = f"{request.product} {request.version}"
     images = [(image, found) for image in images_in(request.artifacts) if (found := find_reference(image))]
-    alike = [image for image in images if _last_part(image[1]) == _last_part(asked)]
-    best = max((_likeness(asked, approved) for _, approved in alike), default=None)
-    called = [each for each in alike if _likeness(asked, each[1]) == best]
-    is_clear = len({image.digest for image, _ in called}) == 1
-    for image, approved in (*called, *images):
+    same_name = [image for image in images if _last_part(image[1]) == _last_part(requested)]
+    best = max((_similarity(requested, approved) for _, approved in same_name), default=None)
+    best_matches = [candidate for candidate in same_name if _similarity(requested, candidate[1]) == best]
+    is_unambiguous = len({image.digest for image, _ in best_matches}) == 1
+    for image, approved in (*best_matches, *images):
         for artifact in (subject for subject in image.subjects if digest_text(subject) == digest):
-            is_called = is_clear and (image, approved) in called
-            is_honest = is_called and _is_honest(asked.tag, approved.tag, request.version)
-            require(renamed or is_honest, "artifact.renamed", release=release, name=image.address)
+            is_best_match = is_unambiguous and (image, approved) in best_matches
+            is_consistent = is_best_match and _is_consistent_tag(requested.tag, approved.tag, request.version)
+            require(renamed or is_consistent, "artifact.renamed", release=release, name=image.address)
             return image, artifact
     raise QuorumsealError("artifact.other", release=release)
 
@@ -122,16 +122,20 @@ def _last_part(reference: ImageReference) -> str:
     return reference.repository.rpartition("/")[2]
 
 
-def _likeness(asked: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
+def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
     """Return a sort key that ranks how closely a reference matches an approved reference.
 
     As in rule A, the longest matching path suffix wins, because a mirror adds its own prefix.
     """
-    is_end = f"/{asked.repository}".endswith(f"/{approved.repository}")
-    return asked.place == approved.place, len(approved.repository) * is_end, asked.tag == approved.tag
+    is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
+    return (
+        requested.place == approved.place,
+        len(approved.repository) * is_suffix,
+        requested.tag == approved.tag,
+    )
 
 
-def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
+def _is_consistent_tag(tag: str, approved_tag: str, version: str) -> bool:
     """Return whether a tag is consistent with the release's version.
 
     For version 1.0.3, the tags ``1.0`` and ``release-1.0`` are consistent. A tag without digits, such as
@@ -139,5 +143,5 @@ def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
     """
     if tag == approved_tag or not re.search("[0-9]", tag):
         return True
-    said, right = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
-    return f"{right}.".startswith(f"{said}.")
+    tag_version, release_version = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
+    return f"{release_version}.".startswith(f"{tag_version}.")

@@ -35,14 +35,14 @@ def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[Js
             "digest": image.digest,
             "bundle": _attest(RELEASED_IMAGE, organisation, request, image.subjects, key).decode(),
             "signatures": [
-                _sign_simply(image.address, digest_text(subject), key) for subject in image.subjects
+                _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
             ],
         }
         for image in images_in(request.artifacts)
     ]
 
 
-def summarise(organisation: str, request: Request, key: PrivateKey) -> bytes:
+def verification_summary(organisation: str, request: Request, key: PrivateKey) -> bytes:
     """Return a signed SLSA 1.1 verification summary (VSA) that names the organization as the verifier."""
     predicate: JsonValue = {
         "verifier": {"id": verifier_id(organisation)},
@@ -63,7 +63,7 @@ def verifier_id(organisation: str) -> str:
 
 
 def _attest(
-    kind: str, organisation: str, request: Request, subjects: Sequence[Subject], key: PrivateKey
+    predicate_type: str, organisation: str, request: Request, subjects: Sequence[Subject], key: PrivateKey
 ) -> bytes:
     predicate: JsonValue = {
         "organisation": organisation,
@@ -71,16 +71,18 @@ def _attest(
         "version": request.version,
         "request": request.digest,
     }
-    return sigstore_bundle(_sign(kind, subjects, predicate, key), key.public)
+    return sigstore_bundle(_sign(predicate_type, subjects, predicate, key), key.public)
 
 
-def _sign(kind: str, subjects: Sequence[Subject], predicate: JsonValue, key: PrivateKey) -> Envelope:
+def _sign(
+    predicate_type: str, subjects: Sequence[Subject], predicate: JsonValue, key: PrivateKey
+) -> Envelope:
     named: JsonValue = [subject.to_json() for subject in subjects]
-    statement = {"_type": IN_TOTO, "subject": named, "predicateType": kind, "predicate": predicate}
+    statement = {"_type": IN_TOTO, "subject": named, "predicateType": predicate_type, "predicate": predicate}
     return sign_payload(canonical_json(statement), key)
 
 
-def _sign_simply(address: str, digest: str, key: PrivateKey) -> JsonValue:
+def _simple_signature(address: str, digest: str, key: PrivateKey) -> JsonValue:
     """Sign an image digest in the "simple signing" format.
 
     podman verifies the digest of the platform that it pulls, and expects the image name to include the tag.

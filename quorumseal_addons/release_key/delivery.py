@@ -27,10 +27,15 @@ from quorumseal_addons.release_key.signing_conditions import (
     check_may_sign,
     find_release_key,
 )
-from quorumseal_addons.release_key.signing_protocol import SignRequest, ask, read_command, wrong_answer
+from quorumseal_addons.release_key.signing_protocol import (
+    SignRequest,
+    ask,
+    invalid_response_error,
+    read_command,
+)
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
-_MISSED_FOR: Final = timedelta(days=7)
+_REPORT_UNSIGNED_FOR: Final = timedelta(days=7)
 """How long after its approval a release that no longer meets the quorum is reported as a failure.
 
 After this period, the release is only logged and skipped, because a new key encounters many old releases.
@@ -66,7 +71,7 @@ def make_files(
     try:
         check_may_sign(key, ceremony_state.ceremony, state.policy)
     except UserFacingError as error:
-        if error.code != OUTDATED or host.now() < ceremony_state.chain[-1].entry.at + _MISSED_FOR:
+        if error.code != OUTDATED or host.now() < ceremony_state.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
@@ -82,7 +87,7 @@ def make_files(
     try:
         return files_of(organisation, ceremony_state.request, key, signatures)
     except BadSignatureError:
-        raise wrong_answer() from None
+        raise invalid_response_error() from None
 
 
 def _sign(
@@ -92,8 +97,8 @@ def _sign(
     command = read_command(host.settings_file, ceremony_state.request.product)
     _require_fresh_status(host)
     published = host.published(ceremony_state.request.digest)
-    answer = ask(command, SignRequest(bundle=published.bundle, status=published.status))
-    return dict(zip(messages, answer.signatures, strict=False))
+    response = ask(command, SignRequest(bundle=published.bundle, status=published.status))
+    return dict(zip(messages, response.signatures, strict=False))
 
 
 def _require_fresh_status(host: SubscriberHost) -> None:

@@ -19,7 +19,7 @@ _KEY_TIME: Final = (1_767_225_600).to_bytes(4)
 An OpenPGP fingerprint covers the creation time. A fixed time makes the fingerprint depend only on the key.
 """
 _PUBLIC_KEY, _USER_ID, _SIGNATURE = 6, 13, 2
-_OF_BYTES, _OF_USER_ID = 0x00, 0x13
+_BINARY_DOCUMENT, _POSITIVE_CERTIFICATION = 0x00, 0x13
 _SHA256: Final = 8
 _CERTIFIES_AND_SIGNS: Final = b"\x03"
 _ALGORITHMS: Final = {
@@ -33,38 +33,43 @@ def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
     """Return a self-signed OpenPGP certificate with the user ID ``name``, for ``gpg --import``."""
     public, user = _public_key(key.public), name.encode()
     signed = b"\x99" + len(public).to_bytes(2) + public + b"\xb4" + len(user).to_bytes(4) + user
-    made = _sign(signed, key, _OF_USER_ID, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
-    return _armour("PUBLIC KEY BLOCK", _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + made)
+    signature = _sign(signed, key, _POSITIVE_CERTIFICATION, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
+    return _armor("PUBLIC KEY BLOCK", _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + signature)
 
 
 def openpgp_signature(message: bytes, key: PrivateKey, at: datetime) -> bytes:
     """Return a detached, ASCII-armored signature of ``message`` for ``gpg --verify``."""
-    return _armour("SIGNATURE", _sign(message, key, _OF_BYTES, _seconds(at)))
+    return _armor("SIGNATURE", _sign(message, key, _BINARY_DOCUMENT, _seconds(at)))
 
 
 def openpgp_fingerprint(key: PublicKey) -> str:
     return _fingerprint(key).hex().upper()
 
 
-def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, more: bytes = b"") -> bytes:
+def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, extra_subpackets: bytes = b"") -> bytes:
     """Return a signature packet (RFC 4880, section 5.2.3)."""
     fingerprint = _fingerprint(key.public)
-    about = _subpacket(2, at) + _subpacket(16, fingerprint[-8:]) + _subpacket(33, b"\4" + fingerprint) + more
+    subpackets = (
+        _subpacket(2, at)
+        + _subpacket(16, fingerprint[-8:])
+        + _subpacket(33, b"\4" + fingerprint)
+        + extra_subpackets
+    )
     algorithm = _ALGORITHMS[key.public.scheme][0]
-    head = bytes([4, kind, algorithm, _SHA256]) + len(about).to_bytes(2) + about
+    head = bytes([4, kind, algorithm, _SHA256]) + len(subpackets).to_bytes(2) + subpackets
     signed = message + head + b"\4\xff" + len(head).to_bytes(4)
     digest = hashlib.sha256(signed).digest()
     if key.public.scheme is Scheme.ED25519:  # Ed25519 signs the digest. ECDSA hashes the message itself.
-        made = key.sign(digest)
-        numbers = made[:32], made[32:]
+        signature = key.sign(digest)
+        numbers = signature[:32], signature[32:]
     else:
         numbers = ecdsa_numbers(key.sign(signed))
-    return _packet(_SIGNATURE, head + b"\0\0" + digest[:2] + b"".join(map(_number, numbers)))
+    return _packet(_SIGNATURE, head + b"\0\0" + digest[:2] + b"".join(map(_mpi, numbers)))
 
 
 def _public_key(key: PublicKey) -> bytes:
     algorithm, curve, prefix = _ALGORITHMS[key.scheme]
-    return b"\4" + _KEY_TIME + bytes([algorithm]) + curve + _number(prefix + key.raw)
+    return b"\4" + _KEY_TIME + bytes([algorithm]) + curve + _mpi(prefix + key.raw)
 
 
 def _fingerprint(key: PublicKey) -> bytes:
@@ -76,7 +81,7 @@ def _seconds(at: datetime) -> bytes:
     return int(at.timestamp()).to_bytes(4)
 
 
-def _number(digits: bytes) -> bytes:
+def _mpi(digits: bytes) -> bytes:
     """Encode a big-endian number as an OpenPGP multiprecision integer (MPI)."""
     number = int.from_bytes(digits)
     return number.bit_length().to_bytes(2) + number.to_bytes((number.bit_length() + 7) // 8)
@@ -90,7 +95,7 @@ def _packet(tag: int, content: bytes) -> bytes:
     return bytes([0x81 | tag << 2]) + len(content).to_bytes(2) + content
 
 
-def _armour(label: str, packets: bytes) -> bytes:
+def _armor(label: str, packets: bytes) -> bytes:
     """Encode packets in ASCII armor, with the checksum that GPG expects (RFC 4880, section 6.1)."""
     begin, *lines, end, _ = write_pem(f"PGP {label}", packets).split(b"\n")
     check = b"=" + b64encode(_crc24(packets).to_bytes(3))
@@ -98,9 +103,9 @@ def _armour(label: str, packets: bytes) -> bytes:
 
 
 def _crc24(data: bytes) -> int:
-    rest = 0xB704CE
+    crc = 0xB704CE
     for byte in data:
-        rest ^= byte << 16
+        crc ^= byte << 16
         for _ in range(8):
-            rest = rest << 1 ^ (0x1864CFB if rest & 0x800000 else 0)
-    return rest
+            crc = crc << 1 ^ (0x1864CFB if crc & 0x800000 else 0)
+    return crc

@@ -12,10 +12,10 @@ NAMESPACE: Final = "file"
 
 def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
     """Return a detached, ASCII-armored OpenSSH signature of ``message`` in the ``file`` namespace."""
-    made = key.sign(signed_by_openssh(message, NAMESPACE))
+    raw_signature = key.sign(signed_by_openssh(message, NAMESPACE))
     if key.public.scheme is Scheme.ECDSA_P256:
-        made = b"".join(map(ssh_string, ecdsa_numbers(made)))
-    signature = ssh_string(key.public.ssh_type) + ssh_string(made)
+        raw_signature = b"".join(map(ssh_string, ecdsa_numbers(raw_signature)))
+    signature = ssh_string(key.public.ssh_type) + ssh_string(raw_signature)
     return write_ssh_signature(key.public.ssh_blob, NAMESPACE, signature)
 
 

@@ -84,9 +84,9 @@ def fetch_unconfirmed_keys(
     unconfirmed, deadline = find_unconfirmed_keys(state, ()), time.monotonic() + wait_seconds
     with suppress(QuorumsealError):  # If the response is missing or unreadable, the keys stay unconfirmed.
         while unconfirmed:
-            answer = read_object(call_add_on(RECEIPTS_CALL, state.policy.digest.encode()), Receipts)
-            unconfirmed = find_unconfirmed_keys(state, answer.receipts)
-            if not answer.is_sending or time.monotonic() >= deadline:
+            response = read_object(call_add_on(RECEIPTS_CALL, state.policy.digest.encode()), Receipts)
+            unconfirmed = find_unconfirmed_keys(state, response.receipts)
+            if not response.is_sending or time.monotonic() >= deadline:
                 break
             time.sleep(_POLL_SECONDS)
     return unconfirmed
@@ -103,7 +103,7 @@ class PolicySender:
         self._host = host
         self._progress: tuple[str, Mapping[Sequence[str], Envelope]] = ("", {})
         """The digest of the last policy that was sent, and its receipts by command. RPC threads read this."""
-        host.answer_calls(RECEIPTS_CALL, self._answer)
+        host.answer_calls(RECEIPTS_CALL, self._handle_receipts_call)
 
     def follow(self, stop: threading.Event) -> None:
         """Send each new policy within a second, and retry failed attempts, until ``stop`` is set."""
@@ -142,10 +142,10 @@ class PolicySender:
         with self._host.log() as (state, _):
             return state.policy.digest != self._progress[0]
 
-    def _answer(self, call: AddOnCall) -> bytes:
+    def _handle_receipts_call(self, call: AddOnCall) -> bytes:
         tried, receipts = self._progress
-        answer = Receipts(receipts=tuple(receipts.values()), is_sending=tried.encode() != call.message)
-        return canonical_json(answer.to_json())
+        response = Receipts(receipts=tuple(receipts.values()), is_sending=tried.encode() != call.message)
+        return canonical_json(response.to_json())
 
 
 def _not_confirmed(cause: str, next_step: str) -> UserFacingError:

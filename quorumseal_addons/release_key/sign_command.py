@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal release-key sign``."""
+"""Implements ``quorumseal release-key sign``, which runs on the computer that holds the release key."""
 
 import sys
 from argparse import ArgumentParser
@@ -19,40 +19,41 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import as_name
-from quorumseal_addons.release_key.platform_signing.signing import sign_copies
+from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
 from quorumseal_addons.release_key.policy_updates import sign_receipt
 from quorumseal_addons.release_key.signing_host import KEY_NAME, POLICY_NOT_RECEIVED, adopt_policy, answer
 from quorumseal_addons.release_key.signing_protocol import PolicyUpdate, PolicyUpdateAnswer, SignRequest
 
 ABOUT: Final = """\
-Sign a release with the release key, if its whole quorum has approved it and
-it still stands. This needs no network.
+Sign a release with the release key if the release has all required approvals
+and is still valid. This command does not need network access.
 
-The coordinator runs this, with a bundle and a status file on standard input.
-Neither is believed: both are verified by the root that the directory pins. The
-coordinator also sends each new policy in this way.
+The coordinator runs this command with a bundle and a status file on standard
+input. Both are verified against the root of trust that is pinned in DIR. The
+coordinator also uses this command to deliver each new policy.
 
-With --script, your script signs each approved file or image, as with jsign or
-rpmsign. The caller cannot introduce a new root or policy. Standard input and
-output are then tar archives:
+With --script, your script adds a platform signature to each approved file or
+image, for example with jsign or rpmsign. In this mode, the caller cannot
+introduce a new root of trust or policy, and standard input and standard output
+are tar archives:
 
   tar -c widget@1.0.quorumseal.json status.json -C dist . |
     quorumseal release-key sign DIR --script ./sign | tar -x -C signed"""
 
-_WORDS: Final = {
-    "root.not_pinned": "it is of another organisation",
-    "policy.too_old": "this machine has seen a newer policy",
-    POLICY_NOT_RECEIVED: "status.json names a policy that the coordinator has not sent to this machine",
-    "status.stale": "no witness has vouched for the log in the last two hours, by this machine's clock",
-    "clock.behind": "this machine's clock is behind",
-    "release.revoked": "it is revoked",
-    "release.held": "it is on hold",
-    "release.revoked_key": "it rests on a revoked key",
-    "release.provisional": "it is a break-glass",
-    "quorum.short": "an approval is missing",
-    "sign.image": "the address of an image is unfit for a script",
-    "request.name_character": "a file's name could be read as a command",
-    "format.unknown": "a bundle and then a status file must come first",
+_ERROR_REASONS: Final = {
+    "root.not_pinned": "the release belongs to a different organization",
+    "policy.too_old": "the signing host has already seen a newer policy",
+    POLICY_NOT_RECEIVED: "status.json names a policy that the coordinator has not sent to the signing host",
+    "status.stale": "no witness has cosigned the log in the last two hours, by the signing host's clock",
+    "clock.behind": "the signing host's clock is behind",
+    "release.revoked": "the release has been revoked",
+    "release.held": "the release is on hold",
+    "release.revoked_key": "the release depends on a revoked key",
+    "release.provisional": "the release has only an emergency (break-glass) approval",
+    "quorum.short": "a required approval is missing",
+    "sign.image": "an image reference contains characters that are unsafe to pass to a script",
+    "request.name_character": "a file name contains characters that could be interpreted as a command",
+    "format.unknown": "the input must start with a bundle, followed by a status file",
 }
 
 
@@ -71,25 +72,26 @@ class Options(CommandOptions, ReleaseKeyOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "directory", type=Path, metavar="DIR", help="the directory that release-key create has made"
-    )
-    parser.add_argument("--script", type=Path, metavar="SCRIPT", help="it signs one file or image at a time")
+    add = parser.add_argument
+    add("directory", type=Path, metavar="DIR", help="the directory that release-key create set up")
+    add("--script", type=Path, metavar="SCRIPT", help="a script that signs one file or image per run")
     add_key_options(parser)
 
 
 def add_key_options(parser: ArgumentParser) -> None:
+    """Add the options that locate and unlock the release key."""
     parser.add_argument(
         "--key",
         metavar="SOURCE",
-        help="a file, a token's fingerprint, or ADDRESS#PEM in a key service (default: in DIR)",
+        help="a key file, a token's fingerprint, or ADDRESS#PEM for a KMS key (default: the key in DIR)",
     )
     parser.add_argument(
-        "--passphrase-file", type=Path, metavar="FILE", help="it has the key file's passphrase"
+        "--passphrase-file", type=Path, metavar="FILE", help="a file that contains the key's passphrase"
     )
 
 
 def key_source(directory: Path, named: str | None) -> str:
+    """Return the key source that ``--key`` specifies, or else the default key file in ``directory``."""
     return resolve_source(named or str(directory / KEY_NAME), Path())
 
 
@@ -99,8 +101,8 @@ def run(options: Options) -> int:
         sys.stdout.write(write_file(_answer_coordinator(options.directory, unlock)).decode() + "\n")
         return ExitCode.DONE
     key = unlock()
-    with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
-        _sign_by(options.script, options.directory, key)
+    with _explaining("If the release is valid, fetch it again, and send its bundle, status.json, and files."):
+        _sign_with_script(options.script, options.directory, key)
     return ExitCode.DONE
 
 
@@ -108,51 +110,56 @@ def _answer_coordinator(directory: Path, unlock: Callable[[], PrivateKey]) -> Do
     message = _read_message()
     if isinstance(message, PolicyUpdate):
         # The policy is stored first, so that it takes effect even while the key's token is unplugged.
-        with _explaining("Audit the log: the coordinator's policy must follow from this machine's."):
+        with _explaining("Audit the log. The coordinator's policy must descend from the signing host's."):
             policy = adopt_policy(message.signed, directory)
         return PolicyUpdateAnswer(receipt=sign_receipt(policy.digest, unlock()))
     key = unlock()
     if message is None:
-        reason = "The release key is ready, but standard input has no question of a coordinator"
-        next_step = "Name this command under [release_key] in coordinator.toml."
+        reason = "The release key is ready, but standard input does not contain a request from a coordinator"
+        next_step = "Add this command under [release_key] in coordinator.toml."
         raise UserFacingError("usage.question", reason, next_step)
-    with _explaining("If the release stands, compare the clocks, and audit the log."):
+    with _explaining("If the release is valid, compare the clocks of both computers, and audit the log."):
         return answer(message, directory, key, at=datetime.now(UTC))
 
 
 @contextmanager
 def _explaining(next_step: str) -> Iterator[None]:
-    """Turn a verifier's error into a message for the caller."""
+    """Convert a verification error into a ``UserFacingError`` that suggests ``next_step``."""
     try:
         yield
     except UserFacingError:
         raise
     except QuorumsealError as error:
-        reason = f"Nothing was signed: {_WORDS.get(error.code, 'what was sent does not verify')}"
+        reason = f"Nothing was signed: {_ERROR_REASONS.get(error.code, 'the input failed verification')}"
         if error.code == POLICY_NOT_RECEIVED:
-            next_step = "Ask the coordinator's operator to run quorumseal doctor, and then try again."
+            next_step = 'Ask the coordinator\'s operator to run "quorumseal doctor", and then try again.'
         raise UserFacingError(error.code, reason, next_step) from None
 
 
-def _sign_by(script: Path, directory: Path, key: PrivateKey) -> None:
+def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
     if sys.stdin.isatty() or sys.stdout.isatty():
-        reason = "With --script, standard input and output are tar archives"
-        raise UserFacingError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
-    request, shipped = sign_copies(
+        reason = "With --script, standard input and standard output must be tar archives, not a terminal"
+        next_step = 'For an example, run "quorumseal release-key sign --help".'
+        raise UserFacingError("usage.arguments", reason, next_step)
+    request, shipped = sign_platform_files(
         sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC)
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
-    screen.say(Severity.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
+    screen.say(Severity.FACT, f"Verified {request.product} {request.version}, and ran the signing script.")
     before = {subject.name: "changed" for subject in request.artifacts}
     screen.facts(
-        ("unchanged" if subject in approved else before.get(subject.name, "made"), as_name(subject.name))
+        ("unchanged" if subject in approved else before.get(subject.name, "new"), as_name(subject.name))
         for subject in shipped
     )
     screen.facts(("image", image.pinned) for image in images_in(request.artifacts))
 
 
 def _read_message() -> SignRequest | PolicyUpdate | None:
-    """The clock is read afterwards: a caller could send slowly, until after a revocation."""
+    """Read the coordinator's message from standard input, or return None if there is no valid message.
+
+    The caller must read the clock after this function returns. Otherwise, an attacker could send the message
+    slowly, and have it verified as of a time before a revocation.
+    """
     data = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1)
     with suppress(QuorumsealError):
         return read_file(data, SignRequest)

@@ -15,28 +15,28 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.images import files_in
-from quorumseal_addons.release_key.attestations import attest_files, sign_images, summarise
+from quorumseal_addons.release_key.attestations import attest_files, sign_images, verification_summary
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
 
-_ANY_SIGNATURE: Final = bytes.fromhex("3006020101020101")
+_PLACEHOLDER_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
 
-class _StandIn(Frozen, kw_only=False, eq=False):
+class _DelegatingKey(Frozen, kw_only=False, eq=False):
     """A substitute for a private key that is held elsewhere. It delegates signing to a callback."""
 
     public: PublicKey
-    answer: Callable[[bytes], bytes]
+    callback: Callable[[bytes], bytes]
 
     def sign(self, message: bytes) -> bytes:
-        return self.answer(message)
+        return self.callback(message)
 
 
 def messages_of(organisation: str, request: Request, key: PublicKey) -> tuple[bytes, ...]:
     """Return the distinct messages that a key signs for a release, in a deterministic order."""
     messages: dict[bytes, bytes] = {}
-    stand_in = _StandIn(key, lambda message: messages.setdefault(message, _ANY_SIGNATURE))
-    dict(_write(organisation, request, stand_in))
+    recorder = _DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE))
+    dict(_write(organisation, request, recorder))
     return tuple(messages)
 
 
@@ -53,7 +53,7 @@ def files_of(
         key.verify(signatures.get(message, b""), message)
         return signatures[message]
 
-    return dict(_write(organisation, request, _StandIn(key, look_up)))
+    return dict(_write(organisation, request, _DelegatingKey(key, look_up)))
 
 
 def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
@@ -70,7 +70,7 @@ def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tup
     that looks like one of these files, such as SHA256SUMS, and obtain a valid signature for it (A10).
     """
     yield from public_files(organisation, key)
-    yield "vsa.intoto.jsonl", summarise(organisation, request, key)
+    yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)
     if images := sign_images(organisation, request, key):
         yield "images.json", canonical_json({"images": images})
     if files := files_in(request.artifacts):

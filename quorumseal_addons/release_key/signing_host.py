@@ -33,7 +33,7 @@ from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
 from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
 
-MEMORY_NAME: Final = "memory.json"
+STATE_FILE_NAME: Final = "memory.json"
 KEY_NAME: Final = "release.key"
 POLICY_NOT_RECEIVED: Final = "release_key.policy_not_received"
 _LOCK_NAME: Final = "lock"
@@ -51,45 +51,45 @@ class SigningHostState(Document):
 def begin_memory(directory: Path, trust: TrustFile) -> None:
     """Create the signing host's state file and lock file in ``directory``, pinning the given trust file."""
     replace_file(str(directory / _LOCK_NAME), b"")
-    replace_file(str(directory / MEMORY_NAME), write_file(SigningHostState(trust=trust)))
+    replace_file(str(directory / STATE_FILE_NAME), write_file(SigningHostState(trust=trust)))
 
 
-def read_memory(directory: Path) -> SigningHostState:
-    return read_file(read_bytes(str(directory / MEMORY_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
+def read_host_state(directory: Path) -> SigningHostState:
+    return read_file(read_bytes(str(directory / STATE_FILE_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
 
 
 def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
     """Verify a policy that the coordinator sent, and make it the oldest policy that this host accepts."""
-    with _taking_turns(directory):
-        known = read_memory(directory)
-        policy = open_policy(signed, known.trust.root)
-        require(known.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
-        trust = replace(known.trust, root=policy.root, oldest_policy=policy.digest)
-        _save_if_changed(known, replace(known, trust=trust), directory)
+    with _state_lock(directory):
+        saved = read_host_state(directory)
+        policy = open_policy(signed, saved.trust.root)
+        require(saved.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
+        trust = replace(saved.trust, root=policy.root, oldest_policy=policy.digest)
+        _save_if_changed(saved, replace(saved, trust=trust), directory)
     return policy
 
 
-def answer(question: SignRequest, directory: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
+def answer(sign_request: SignRequest, directory: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
     """Verify the coordinator's signing request and sign the release, first adopting the request's policy."""
-    signed = read_file(question.status, StatusFile).signed
+    signed = read_file(sign_request.status, StatusFile).signed
     adopt_policy(signed, directory)
-    request = open_question(question, directory, key.public, at=at)
+    request = open_sign_request(sign_request, directory, key.public, at=at)
     root = read_payload(signed.roots[-1].payload, Root)
     return SignResponse(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
 
 
-def open_question(question: SignRequest, directory: Path, key: PublicKey, *, at: datetime) -> Request:
+def open_sign_request(sign_request: SignRequest, directory: Path, key: PublicKey, *, at: datetime) -> Request:
     """Verify a signing request, and return the release request if ``key`` may sign that release.
 
     The bundle must verify, and a recent status file must list the release. The status file must name exactly
     the policy that this host has adopted.
     """
-    with _taking_turns(directory):
-        trust, status = _open_status(question.status, directory)
+    with _state_lock(directory):
+        trust, status = _open_status(sign_request.status, directory)
     strict = replace(
         trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
     )
-    commit = open_whole_release(question.bundle, strict, status=status, at=at)
+    commit = open_whole_release(sign_request.bundle, strict, status=status, at=at)
     require(commit.entry.digest in status.commits, "release.unlisted")
     check_may_sign(key, commit.ceremony, status.policy)
     return commit.ceremony.request
@@ -100,23 +100,23 @@ def _open_status(status_file: bytes, directory: Path) -> tuple[TrustFile, Verifi
 
     New revocations are saved even if the request is rejected afterward.
     """
-    known = read_memory(directory)
-    status = open_status(status_file, known.trust)
-    require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
-    require(status.policy.digest == known.trust.oldest_policy, POLICY_NOT_RECEIVED)
-    revocations = status.revocations.union(known.revocations)
+    saved = read_host_state(directory)
+    status = open_status(status_file, saved.trust)
+    require(saved.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
+    require(status.policy.digest == saved.trust.oldest_policy, POLICY_NOT_RECEIVED)
+    revocations = status.revocations.union(saved.revocations)
     in_order = tuple(sorted(revocations, key=lambda outcome: outcome.commit))
-    _save_if_changed(known, replace(known, revocations=in_order), directory)
-    return known.trust, replace(status, revocations=revocations)
+    _save_if_changed(saved, replace(saved, revocations=in_order), directory)
+    return saved.trust, replace(status, revocations=revocations)
 
 
-def _save_if_changed(known: SigningHostState, memory: SigningHostState, directory: Path) -> None:
-    if memory != known:
-        replace_file(str(directory / MEMORY_NAME), write_file(memory))
+def _save_if_changed(saved: SigningHostState, updated: SigningHostState, directory: Path) -> None:
+    if updated != saved:
+        replace_file(str(directory / STATE_FILE_NAME), write_file(updated))
 
 
 @contextmanager
-def _taking_turns(directory: Path) -> Iterator[None]:
+def _state_lock(directory: Path) -> Iterator[None]:
     """Lock the state file, so that concurrent requests cannot overwrite each other's updates."""
     with open_plain_file(str(directory / _LOCK_NAME)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -29,8 +29,8 @@ from quorumseal.terminal.untrusted_text import visible
 TABLE: Final = "release_key"
 MAX_SECONDS: Final = 30.0
 """The timeout for the command. While the command runs, no signatures of revoked releases are withdrawn."""
-_MAX_SAID_CHARS: Final = 300
-_TRY_BY_HAND: Final = f"As the coordinator's user, test the command under [{TABLE}] in coordinator.toml."
+_MAX_ERROR_CHARS: Final = 300
+_TEST_THE_COMMAND: Final = f"As the coordinator's user, test the command under [{TABLE}] in coordinator.toml."
 
 
 class SignRequest(Document):
@@ -89,9 +89,9 @@ def read_command(settings_file: Path, product: str) -> Sequence[str]:
     raise UserFacingError("usage.settings", reason, next_step)
 
 
-def ask(command: Sequence[str], question: SignRequest) -> SignResponse:
+def ask(command: Sequence[str], request: SignRequest) -> SignResponse:
     """Send a signing request to a signing host, and return the host's unverified response."""
-    return _exchange(command, question, SignResponse)
+    return _exchange(command, request, SignResponse)
 
 
 def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
@@ -101,22 +101,24 @@ def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
 
 def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) -> _Reply:
     try:
-        code, answer, said = _run(command, write_file(message))
+        code, stdout, stderr = _run(command, write_file(message))
     except OSError as error:
         raise _failure(f"could not be started: {error.strerror}") from None
     except TimeoutExpired:
         raise _failure(f"did not finish within {MAX_SECONDS:.0f} seconds") from None
     if code:
-        words = " ".join(said[: 4 * _MAX_SAID_CHARS].decode(errors="replace").split()).removeprefix("✗ ")
-        detail = visible(words, limit=_MAX_SAID_CHARS)
-        raise _failure(f"reported: {detail}" if words else f"failed with exit code {code}")
+        error_text = " ".join(stderr[: 4 * _MAX_ERROR_CHARS].decode(errors="replace").split()).removeprefix(
+            "✗ "
+        )
+        detail = visible(error_text, limit=_MAX_ERROR_CHARS)
+        raise _failure(f"reported: {detail}" if error_text else f"failed with exit code {code}")
     try:
-        return read_file(answer.strip(), reply)
+        return read_file(stdout.strip(), reply)
     except QuorumsealError:
-        raise wrong_answer() from None
+        raise invalid_response_error() from None
 
 
-def wrong_answer() -> UserFacingError:
+def invalid_response_error() -> UserFacingError:
     """Return the error for a response that is malformed, too large, or has invalid signatures."""
     reason = "The signing host's response does not contain the release key's signatures for this release"
     next_step = "Install the same version of Quorumseal on the coordinator and on the signing host."
@@ -124,38 +126,40 @@ def wrong_answer() -> UserFacingError:
 
 
 def _failure(what: str) -> UserFacingError:
-    return UserFacingError("release_key.machine", f"The release key's signing command {what}", _TRY_BY_HAND)
+    return UserFacingError(
+        "release_key.machine", f"The release key's signing command {what}", _TEST_THE_COMMAND
+    )
 
 
-def _run(command: Sequence[str], question: bytes) -> tuple[int, bytes, bytes]:
+def _run(command: Sequence[str], request: bytes) -> tuple[int, bytes, bytes]:
     """Run a command, and return its exit code, standard output, and standard error.
 
     The command's whole process group is killed if the command times out or writes too much output.
     """
-    with TemporaryFile() as asked:
-        asked.write(question)
-        asked.seek(0)
-        with Popen(command, stdin=asked, stdout=PIPE, stderr=PIPE, start_new_session=True) as process:  # noqa: S603 - The operator configures this command.
+    with TemporaryFile() as input_file:
+        input_file.write(request)
+        input_file.seek(0)
+        with Popen(command, stdin=input_file, stdout=PIPE, stderr=PIPE, start_new_session=True) as process:  # noqa: S603 - The operator configures this command.
             try:
-                return _listen(process, until=time.monotonic() + MAX_SECONDS)
+                return _read_output(process, until=time.monotonic() + MAX_SECONDS)
             finally:
                 if process.returncode is None:
                     with suppress(ProcessLookupError):
                         os.killpg(process.pid, SIGKILL)
 
 
-def _listen(process: Popen[bytes], *, until: float) -> tuple[int, bytes, bytes]:
-    answer, said = bytearray(), bytearray()
+def _read_output(process: Popen[bytes], *, until: float) -> tuple[int, bytes, bytes]:
+    stdout, stderr = bytearray(), bytearray()
     with selectors.DefaultSelector() as pipes:
-        for pipe, heard in (process.stdout, answer), (process.stderr, said):
-            pipes.register(pipe or -1, selectors.EVENT_READ, heard)
+        for pipe, buffer in (process.stdout, stdout), (process.stderr, stderr):
+            pipes.register(pipe or -1, selectors.EVENT_READ, buffer)
         while pipes.get_map():
             if time.monotonic() > until:
                 raise TimeoutExpired(process.args, MAX_SECONDS)
             for ready, _ in pipes.select(until - time.monotonic()):
-                ready.data.extend(more := os.read(ready.fd, 1 << 16))
+                ready.data.extend(chunk := os.read(ready.fd, 1 << 16))
                 if len(ready.data) > MAX_DOCUMENT_BYTES:
-                    raise wrong_answer()
-                if not more:
+                    raise invalid_response_error()
+                if not chunk:
                     pipes.unregister(ready.fileobj)
-    return process.wait(max(until - time.monotonic(), 0)), bytes(answer), bytes(said)
+    return process.wait(max(until - time.monotonic(), 0)), bytes(stdout), bytes(stderr)

@@ -13,7 +13,7 @@ from quorumseal_addons.release_key.openssh import NAMESPACE
 COMPARE_FILES: Final = "sha256sum --check --ignore-missing SHA256SUMS"
 
 
-def consumer_lines(organisation: str, key: PublicKey) -> dict[str, str]:
+def verify_commands(organisation: str, key: PublicKey) -> dict[str, str]:
     """Return the command that verifies the signature of ``SHA256SUMS`` with each tool, by tool name.
 
     The GPG command uses ``gpgv`` with a dedicated keyring, because ``gpg --verify`` accepts any imported key.

@@ -21,11 +21,11 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, read_http_address
 from quorumseal_addons.timestamps.rfc3161 import (
     ADD_ON,
-    ANSWER_FILE,
-    MAX_ANSWER_BYTES,
+    MAX_RESPONSE_BYTES,
+    RESPONSE_FILE,
     load_root,
     open_answer,
-    write_question,
+    write_request,
 )
 
 MAX_CALL_SECONDS: Final = 10.0
@@ -51,19 +51,19 @@ class TimestampAuthority(Frozen):
             raise fields.invalid_field("url", "an http or https URL") from None
         return cls(address=url, root=load_root(str(directory / fields.text("root"))))
 
-    def fetch_answer(self, message: bytes) -> bytes:
+    def fetch_response(self, message: bytes) -> bytes:
         """Request a timestamp for ``message``, and return the verified response in DER encoding."""
         nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
         try:
-            question = write_question(message, nonce)
-            response = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)
+            request = write_request(message, nonce)
+            response = client.call("POST", self.address, _HEADERS, request, max_bytes=MAX_RESPONSE_BYTES)
         except HttpRequestError as error:
-            raise self._out_of_reach(str(error)) from None
+            raise self._unreachable_error(str(error)) from None
         if response.status != 200:
-            raise self._out_of_reach(f"HTTP status {response.status}")
+            raise self._unreachable_error(f"HTTP status {response.status}")
         return open_answer(response.body, message, self.root, nonce=nonce).answer
 
-    def _out_of_reach(self, cause: str) -> UserFacingError:
+    def _unreachable_error(self, cause: str) -> UserFacingError:
         reason = f"Cannot get a timestamp from {self.address.host} ({cause})"
         next_step = "The coordinator will retry. Check url under [timestamps], and the network connection."
         return UserFacingError("timestamp.unreachable", reason, next_step)
@@ -83,7 +83,7 @@ def make_files(
     timestamp would state a later time and therefore prove less.
     """
     commit = ceremony_state.chain[-1].entry.data
-    paper = f"answer {digest_of(commit)}"
-    if (answer := host.get_value(ADD_ON, paper)) is None:
-        host.put_value(ADD_ON, paper, answer := authority.fetch_answer(commit))
-    return {_COMMIT_FILE: commit, ANSWER_FILE: answer}
+    storage_key = f"answer {digest_of(commit)}"
+    if (response_der := host.get_value(ADD_ON, storage_key)) is None:
+        host.put_value(ADD_ON, storage_key, response_der := authority.fetch_response(commit))
+    return {_COMMIT_FILE: commit, RESPONSE_FILE: response_der}

@@ -29,20 +29,20 @@ def encode_der(tag: int, content: bytes) -> bytes:
 
 def read_der_elements(data: bytes) -> list[DerElement]:
     """Parse consecutive DER elements. Raise ``ValueError`` if any part of ``data`` is not valid DER."""
-    found, at = [], 0
-    while at < len(data):
-        tag, content, size = _read_first_element(data[at:])
-        found.append(DerElement(tag, content))
-        at += size
-    return found
+    elements, offset = [], 0
+    while offset < len(data):
+        tag, content, size = _read_first_element(data[offset:])
+        elements.append(DerElement(tag, content))
+        offset += size
+    return elements
 
 
 def read_der_element(data: bytes, tag: int) -> bytes:
     """Return an element's content. Raise ``ValueError`` unless ``data`` is one element with this tag."""
-    found = read_der_elements(data)
-    if len(found) != 1 or found[0].tag != tag:
-        raise ValueError(f"expected one element of tag {tag:#04x}, got {len(found)}")
-    return found[0].content
+    elements = read_der_elements(data)
+    if len(elements) != 1 or elements[0].tag != tag:
+        raise ValueError(f"expected one element of tag {tag:#04x}, got {len(elements)}")
+    return elements[0].content
 
 
 def _read_first_element(data: bytes) -> tuple[int, bytes, int]:

@@ -24,13 +24,13 @@ from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.timestamps import der
 
-MAX_ANSWER_BYTES: Final = 16 << 10
+MAX_RESPONSE_BYTES: Final = 16 << 10
 """A typical response with a few certificates is about 6 KiB."""
 MAX_PATH_CERTIFICATES: Final = 4
-MAX_PARTS_OF_ONE_KIND: Final = 8
+MAX_ELEMENTS_PER_FIELD: Final = 8
 MAX_CLOCK_ERROR: Final = timedelta(hours=1)
 ADD_ON: Final = "timestamps"
-ANSWER_FILE: Final = "commit.tsr"
+RESPONSE_FILE: Final = "commit.tsr"
 _SHA256: Final = "2.16.840.1.101.3.4.2.1"
 _SHA2: Final = frozenset({_SHA256, "2.16.840.1.101.3.4.2.2", "2.16.840.1.101.3.4.2.3"})
 _GRANTED: Final = bytes.fromhex("3003020100")
@@ -61,7 +61,7 @@ class Timestamp(Frozen):
 
 def load_root(path: str) -> x509.Certificate:
     """Load the self-signed root certificate that identifies a timestamp authority from a PEM file."""
-    pem = read_bytes(path, MAX_ANSWER_BYTES)
+    pem = read_bytes(path, MAX_RESPONSE_BYTES)
     try:
         root = _load_certificate(read_pem(pem, "CERTIFICATE")[1])
         root.verify_directly_issued_by(root)
@@ -72,7 +72,7 @@ def load_root(path: str) -> x509.Certificate:
     return root
 
 
-def write_question(message: bytes, nonce: int) -> bytes:
+def write_request(message: bytes, nonce: int) -> bytes:
     """Return a version 1 ``TimeStampReq`` for ``message`` that also requests the signer's certificate."""
     imprint = _SHA256_ALGORITHM + der.encode_der(der.OCTET_STRING, sha256(message).digest())
     number = der.encode_der(der.INTEGER, nonce.to_bytes(nonce.bit_length() // 8 + 1))
@@ -82,7 +82,7 @@ def write_question(message: bytes, nonce: int) -> bytes:
 
 
 def open_answer(
-    answer: bytes, message: bytes, root: x509.Certificate, *, nonce: int | None = None
+    response_der: bytes, message: bytes, root: x509.Certificate, *, nonce: int | None = None
 ) -> Timestamp:
     """Verify a ``TimeStampResp``, and return its timestamp.
 
@@ -95,10 +95,10 @@ def open_answer(
     Raises:
         UserFacingError: The response is malformed, or this authority did not issue it for ``message``.
     """
-    _require(len(answer) <= MAX_ANSWER_BYTES, "malformed")
+    _require(len(response_der) <= MAX_RESPONSE_BYTES, "malformed")
     try:
-        answer, parts = _take_apart(answer)
-        response = decode_timestamp_response(answer)
+        response_der, parts = _normalize_response(response_der)
+        response = decode_timestamp_response(response_der)
         info, signed = response.tst_info, response.signed_data
         digests = {identifier.dotted_string for identifier in signed.digest_algorithms}
         _require(
@@ -106,41 +106,43 @@ def open_answer(
         )
         _require(info.message_imprint.message == sha256(message).digest(), "imprint")
         _require(nonce in (None, info.nonce), "nonce")
-        at, error = _read_stated_time(parts), _read_clock_error(response)
+        at, error = _read_stated_time(parts), _read_accuracy(response)
         path = _find_path(response, root)
         _check_certificates(path, at)
         _check_signature(response, path, message)
         latest = at + error
-        return Timestamp(latest=latest + timedelta(microseconds=-latest.microsecond % 1000), answer=answer)
+        return Timestamp(
+            latest=latest + timedelta(microseconds=-latest.microsecond % 1000), answer=response_der
+        )
     except UserFacingError:
         raise
     except Exception:  # The libraries parse lazily and raise many different exception types.
-        raise _refuse("malformed") from None
+        raise _timestamp_error("malformed") from None
 
 
-def _refuse(why: str) -> UserFacingError:
+def _timestamp_error(code: str) -> UserFacingError:
     next_step = "Check that you are using the root certificate of the organization's timestamp authority."
-    return UserFacingError(f"timestamp.{why}", _REASONS[why], next_step)
+    return UserFacingError(f"timestamp.{code}", _REASONS[code], next_step)
 
 
-def _require(holds: bool, why: str) -> None:
-    if not holds:
-        raise _refuse(why)
+def _require(condition: bool, code: str) -> None:
+    if not condition:
+        raise _timestamp_error(code)
 
 
-def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:
+def _normalize_response(response_der: bytes) -> tuple[bytes, list[der.DerElement]]:
     """Return the response with its certificates sorted, and the fields of its ``SignedData``.
 
     No signature covers the order of the certificates, so sorting them does not invalidate the timestamp.
     """
-    status, *rest = der.read_sequence(answer)
+    status, *rest = der.read_sequence(response_der)
     _require(der.read_der_elements(status.content)[0] == (der.INTEGER, b"\0"), "not_granted")
     (token,) = rest
     content_type, signed = der.read_sequence(der.encode_der(*token))
     parts, ordered = der.read_sequence(signed.content), b""
     for tag, content in parts:
         inner = [] if tag == der.INTEGER else der.read_der_elements(content)
-        _require(len(inner) <= MAX_PARTS_OF_ONE_KIND, "malformed")  # This bounds the verification time.
+        _require(len(inner) <= MAX_ELEMENTS_PER_FIELD, "malformed")  # This bounds the verification time.
         in_order = b"".join(sorted(der.encode_der(*element) for element in inner))
         ordered += der.encode_der(tag, in_order if tag == _CERTIFICATES else content)
     body = der.encode_der(*content_type) + der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, ordered))
@@ -153,16 +155,18 @@ def _read_stated_time(signed_data: Sequence[der.DerElement]) -> datetime:
     stated = der.read_sequence(der.read_der_element(content.content, der.OCTET_STRING))
     (text,) = (element.content for element in stated if element.tag == der.GENERALIZED_TIME)
     if (found := _TIME.fullmatch(text)) is None:
-        raise _refuse("malformed")
+        raise _timestamp_error("malformed")
     whole = datetime.strptime(found[1].decode(), "%Y%m%d%H%M%S").replace(tzinfo=UTC)
     return whole + timedelta(microseconds=int((found[2] or b"0").ljust(6, b"0")))
 
 
-def _read_clock_error(response: TimeStampResponse) -> timedelta:
+def _read_accuracy(response: TimeStampResponse) -> timedelta:
     """Return the accuracy that the authority states for its clock, or zero if it states no accuracy."""
-    if (said := response.tst_info.accuracy) is None:
+    if (accuracy := response.tst_info.accuracy) is None:
         return timedelta(0)
-    error = timedelta(seconds=said.seconds or 0, milliseconds=said.millis or 0, microseconds=said.micros or 0)
+    error = timedelta(
+        seconds=accuracy.seconds or 0, milliseconds=accuracy.millis or 0, microseconds=accuracy.micros or 0
+    )
     _require(timedelta(0) <= error <= MAX_CLOCK_ERROR, "malformed")
     return error
 
@@ -196,7 +200,7 @@ def _find_path(response: TimeStampResponse, root: x509.Certificate) -> list[x509
         if not issuers:
             break
         path.append(issuers[0])
-    raise _refuse("authority")
+    raise _timestamp_error("authority")
 
 
 def _is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
@@ -226,4 +230,4 @@ def _check_signature(response: TimeStampResponse, path: Sequence[x509.Certificat
     try:
         verifier.verify(response, sha256(message).digest())
     except (VerificationError, ValueError):
-        raise _refuse("signature") from None
+        raise _timestamp_error("signature") from None

@@ -22,10 +22,10 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
         reason = "The library that verifies timestamps is not installed"
         raise UserFacingError("usage.install", reason, "Install quorumseal[timestamps].") from None
     root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
-    path = Path(verified.bundle).parent / directory / rfc3161.ANSWER_FILE
+    path = Path(verified.bundle).parent / directory / rfc3161.RESPONSE_FILE
     if not path.is_file():
         reason = f"no timestamp was found in {shell_quote(directory)}"
         next_step = "Download that directory next to the bundle. Break-glass releases have no timestamp."
         raise UserFacingError("timestamp.missing", reason, next_step)
-    answer = read_bytes(str(path), rfc3161.MAX_ANSWER_BYTES)
-    return rfc3161.open_answer(answer, verified.release.commit.entry.data, root).latest
+    response = read_bytes(str(path), rfc3161.MAX_RESPONSE_BYTES)
+    return rfc3161.open_answer(response, verified.release.commit.entry.data, root).latest

@@ -14,7 +14,7 @@ from quorumseal.kernel.quorum import fill_seats
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.openshift import write_openshift_policy
 from quorumseal_addons.exports.podman import write_podman_policy
-from quorumseal_addons.exports.requirements import SignatureRequirement, make_demand
+from quorumseal_addons.exports.requirements import SignatureRequirement, build_requirement
 from tests.harness.agents import open_laptops
 from tests.harness.cli_org import CliOrg
 from tests.harness.database_org import refuses
@@ -29,7 +29,7 @@ KEYED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 def demand(blocked: str = "", *, by_release_key: bool = False, **changes: Any) -> SignatureRequirement:
     policy, ids = replace(POLICY, **{"signers": PLAIN, **changes}), {key(each).id for each in blocked.split()}
-    return make_demand("acme", policy, "widget", ids, by_release_key=by_release_key)
+    return build_requirement("acme", policy, "widget", ids, by_release_key=by_release_key)
 
 
 def test_the_groups_are_filled_exactly_where_the_quorum_is() -> None:

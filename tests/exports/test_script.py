@@ -14,7 +14,7 @@ from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.rules.images import digest_text
 from quorumseal.rules.notes import DecisionNotes
 from quorumseal_addons.exports.cosign import write_cosign_script
-from quorumseal_addons.exports.requirements import make_demand
+from quorumseal_addons.exports.requirements import build_requirement
 from tests.harness.documents import START, approval, request, signer, subject
 from tests.harness.in_memory_org import POLICY, ROLES
 from tests.harness.keys import secret
@@ -28,7 +28,7 @@ for key in *.pub; do cmp -s "$5" "$key" && cat "$key.said"; done
 exit 0
 """
 PAIR = replace(POLICY, signers=(signer("alice", "engineering"), signer("carol", "security")))
-SCRIPT = write_cosign_script(make_demand("acme", PAIR, "widget", set(), by_release_key=False))
+SCRIPT = write_cosign_script(build_requirement("acme", PAIR, "widget", set(), by_release_key=False))
 FILE = subject("build-info.json", b"a manifest")
 IMAGE, PUSHED = replace(FILE, uri="oci://r.example/widget:1.0"), f"r.example/widget@{digest_text(FILE)}"
 

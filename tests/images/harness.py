@@ -55,6 +55,6 @@ class ImageHarness:
 
     def work(self) -> list[str]:
         """Deliver as a coordinator that has just started, and return its troubles."""
-        for outlet in RegistryExporter(self.host, [self.prefix]).outlets():
+        for outlet in RegistryExporter(self.host, [self.prefix]).exporters():
             outlet.work(threading.Event())
         return [error.reason for error in self.publisher.obstacles()]

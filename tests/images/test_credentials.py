@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.images.credentials import RegistryCredentials, find_login
+from quorumseal_addons.images.credentials import RegistryCredentials, find_credentials
 from tests.harness.database_org import refuses
 
 HOST = "registry.acme.example"
@@ -22,20 +22,24 @@ def _write(directory: Path, **config: object) -> dict[str, str]:
 def test_a_name_and_its_password_are_found_in_each_place(tmp_path: Path) -> None:
     alice = RegistryCredentials(user="alice", password="correct:horse")
     docker = _write(tmp_path, auths={f"https://{HOST}": ALICE, "https://index.docker.io/v1/": ALICE})
-    assert find_login(HOST, environment=docker) == find_login("docker.io", environment=docker) == alice
-    assert find_login("other.example", environment=docker) is None
+    assert (
+        find_credentials(HOST, environment=docker)
+        == find_credentials("docker.io", environment=docker)
+        == alice
+    )
+    assert find_credentials("other.example", environment=docker) is None
     (tmp_path / "containers").mkdir()
     (tmp_path / "containers/auth.json").write_text(json.dumps({"auths": {HOST: ALICE}}))
     nothing = {"DOCKER_CONFIG": str(tmp_path / "nothing")}
-    assert find_login(HOST, environment={**nothing, "XDG_RUNTIME_DIR": str(tmp_path)}) == alice
+    assert find_credentials(HOST, environment={**nothing, "XDG_RUNTIME_DIR": str(tmp_path)}) == alice
     named = {**nothing, "REGISTRY_AUTH_FILE": str(tmp_path / "containers/auth.json")}
-    assert find_login(HOST, environment=named) == alice
+    assert find_credentials(HOST, environment=named) == alice
     assert "correct" not in repr(alice)
 
 
 def test_an_identity_token_stands_for_both(tmp_path: Path) -> None:
     entry = {**ALICE, "identitytoken": "t0ken"}
-    assert find_login(HOST, environment=_write(tmp_path, auths={HOST: entry})) == RegistryCredentials(
+    assert find_credentials(HOST, environment=_write(tmp_path, auths={HOST: entry})) == RegistryCredentials(
         token="t0ken"
     )
 
@@ -52,9 +56,9 @@ def test_a_credential_helper_is_asked(
 ) -> None:
     _helper(tmp_path, monkeypatch, f"[ \"$1 $(cat)\" = 'get {HOST}' ] || exit 1; echo '{said}'")
     for config in ({"credHelpers": {HOST: "test"}}, {"credsStore": "test"}):
-        assert find_login(HOST, environment=_write(tmp_path, **config)) == login
+        assert find_credentials(HOST, environment=_write(tmp_path, **config)) == login
     environment = _write(tmp_path, credsStore="test", auths={"other.example": ALICE})
-    assert find_login("other.example", environment=environment) == RegistryCredentials(
+    assert find_credentials("other.example", environment=environment) == RegistryCredentials(
         user="alice", password="correct:horse"
     )
 
@@ -62,11 +66,11 @@ def test_a_credential_helper_is_asked(
 def test_a_helper_that_does_not_answer_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     environment = _write(tmp_path, credsStore="test")
     with refuses("image.login", match="docker-credential-test does not say who you are"):
-        find_login(HOST, environment=environment)
+        find_credentials(HOST, environment=environment)
     for said in ("echo nonsense", "echo '{}'", "echo '[]'"):
         _helper(tmp_path, monkeypatch, said)
         with refuses("image.login", match="docker-credential-test"):
-            find_login(HOST, environment=environment)
+            find_credentials(HOST, environment=environment)
 
 
 def _helper(directory: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None:
@@ -82,4 +86,4 @@ def _helper(directory: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None
 )
 def test_a_file_that_is_none_is_refused(tmp_path: Path, config: dict[str, object]) -> None:
     with refuses("image.login", match="no file of logins"):
-        find_login(HOST, environment=_write(tmp_path, **config))
+        find_credentials(HOST, environment=_write(tmp_path, **config))

@@ -27,9 +27,9 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.keys.sources import create_key_file
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal_addons.release_key.platform_signing import archive, script, unpacker
-from quorumseal_addons.release_key.platform_signing.signing import sign_copies
+from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
 from quorumseal_addons.release_key.platform_signing.statement import write_statement
-from quorumseal_addons.release_key.signing_host import begin_memory, open_question
+from quorumseal_addons.release_key.signing_host import begin_memory, open_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import MINUTE, names, need, revoked_keys, signer, subject
 from tests.harness.grpc_org import now
@@ -95,7 +95,7 @@ class Site:
     def sign(self, given: bytes, clock: Callable[[], datetime] = now) -> dict[str, bytes]:
         Path("given").write_bytes(given)
         with Path("given").open("rb") as stream, Path("answer").open("wb") as answer:
-            sign_copies(stream, answer, Path(), self.key, Path("sign"), clock)
+            sign_platform_files(stream, answer, Path(), self.key, Path("sign"), clock)
         return unpack_answer()
 
     def refuse(
@@ -263,7 +263,7 @@ def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
 
     def clock() -> datetime:
         if next(looks) == checks + started:  # the log's heading reads the clock, too
-            open_question(news, Path(), site.key.public, at=now())
+            open_sign_request(news, Path(), site.key.public, at=now())
         return now()
 
     assert site.refuse(given, clock, started=started).code == "release.revoked"

@@ -13,7 +13,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.policies import load_policy
 from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
-from quorumseal_addons.release_key.signing_host import MEMORY_NAME, adopt_policy
+from quorumseal_addons.release_key.signing_host import STATE_FILE_NAME, adopt_policy
 from tests.harness.documents import signer
 from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
@@ -35,12 +35,12 @@ def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machi
     keeper, forgers = ReleaseKeyHarness(tmp_path), InMemoryOrg(release_keys=listing(), rules=RULES)
     keeper.org.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
     assert adopt_policy(signed_policy(keeper.org), tmp_path) == keeper.org.state.policy
-    memory = (tmp_path / MEMORY_NAME).read_bytes()
+    memory = (tmp_path / STATE_FILE_NAME).read_bytes()
 
     forgers.change(signers=(*POLICY.signers, signer("mallory", "engineering")))
 
     assert error_of(adopt_policy, signed_policy(forgers), tmp_path).code == "root.not_pinned"
-    assert (tmp_path / MEMORY_NAME).read_bytes() == memory
+    assert (tmp_path / STATE_FILE_NAME).read_bytes() == memory
 
 
 def test_the_machine_refuses_an_older_policy_and_one_without_the_roots_quorum(tmp_path: Path) -> None:

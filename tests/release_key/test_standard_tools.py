@@ -14,7 +14,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal_addons.release_key.signatures import public_files
-from quorumseal_addons.release_key.verify_instructions import COMPARE_FILES, consumer_lines
+from quorumseal_addons.release_key.verify_instructions import COMPARE_FILES, verify_commands
 from tests.harness.documents import GOOD, MINUTE, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
@@ -61,7 +61,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
     asked = keeper.org.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
-    printed = consumer_lines("acme", keeper.key.public).get(tool)
+    printed = verify_commands("acme", keeper.key.public).get(tool)
     assert printed is None or (printed in MANUAL and COMPARE_FILES in MANUAL)
     line = f"{printed} && {COMPARE_FILES}" if printed else line_of(tool)
 

@@ -22,7 +22,7 @@ from quorumseal.rules.ceremony_state import load_case
 from quorumseal.system.http_client import read_http_address
 from quorumseal_addons.timestamps import der
 from quorumseal_addons.timestamps.delivery import TimestampAuthority, make_files
-from quorumseal_addons.timestamps.rfc3161 import write_question
+from quorumseal_addons.timestamps.rfc3161 import write_request
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.database_org import eventually
 from tests.harness.documents import ARTIFACT
@@ -71,9 +71,11 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
 
 def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
     real = RealAuthority(tmp_path)
-    real.lie = real.answer(write_question(b"commit", 1))
+    real.lie = real.answer(write_request(b"commit", 1))
     with real.serving() as url, pytest.raises(UserFacingError, match="another question"):
-        TimestampAuthority(address=read_http_address(url), root=real.root.certificate).fetch_answer(b"commit")
+        TimestampAuthority(address=read_http_address(url), root=real.root.certificate).fetch_response(
+            b"commit"
+        )
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal_addons.timestamps import der
-from quorumseal_addons.timestamps.rfc3161 import MAX_ANSWER_BYTES, load_root, open_answer, write_question
+from quorumseal_addons.timestamps.rfc3161 import MAX_RESPONSE_BYTES, load_root, open_answer, write_request
 from tests.timestamps.authorities import (
     FakeAuthority,
     KeyAndCertificate,
@@ -60,7 +60,7 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
 
 def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
     real, before = RealAuthority(tmp_path, chain=True), datetime.now(UTC)
-    answer = real.answer(write_question(MESSAGE, NONCE))
+    answer = real.answer(write_request(MESSAGE, NONCE))
     stamp = open_answer(answer, MESSAGE, real.root.certificate, nonce=NONCE)
     assert before + timedelta(seconds=1) < stamp.latest < datetime.now(UTC) + timedelta(seconds=2)
     assert open_answer(stamp.answer, MESSAGE, real.root.certificate) == stamp
@@ -163,7 +163,7 @@ BAD: dict[str, tuple[Bad, str]] = {
     "another document": (lambda w: w.lying.root.pem.read_bytes(), "timestamp.malformed"),
     "cut short": (lambda w: good(w)[:-1], "timestamp.malformed"),
     "trailing byte": (lambda w: good(w) + b"\0", "timestamp.malformed"),
-    "too large": (told(nonce=256**MAX_ANSWER_BYTES), "timestamp.malformed"),
+    "too large": (told(nonce=256**MAX_RESPONSE_BYTES), "timestamp.malformed"),
     "other bytes": (lambda w: w.lying.token(b"another approval", AT), "timestamp.imprint"),
     "another hash function": (told(algorithm=SHA512), "timestamp.algorithm"),
     "signed over SHA-1": (
@@ -241,9 +241,7 @@ def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
 
 
 def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
-    question = write_question(MESSAGE, NONCE).replace(
-        bytes.fromhex("0402010500"), bytes.fromhex("0402030500")
-    )
+    question = write_request(MESSAGE, NONCE).replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
     with pytest.raises(UserFacingError, match="has refused"):
         open_answer(world.real.answer(question), MESSAGE, world.real.root.certificate)
 

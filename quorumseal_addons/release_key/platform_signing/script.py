@@ -31,11 +31,11 @@ def run_script(script: Path, argument: str, name: str, request: Request, log: IO
         argument: The path of the file to sign, or the reference of the image to sign.
         name: The artifact's name, for use in the log and in error messages.
     """
-    told = os.environ | {"QUORUMSEAL_PRODUCT": request.product, "QUORUMSEAL_VERSION": request.version}
+    environment = os.environ | {"QUORUMSEAL_PRODUCT": request.product, "QUORUMSEAL_VERSION": request.version}
     command = [str(script.absolute()), argument]
     log.write(f"signing {name}\n")
     try:
-        child = Popen(command, env=told, stdin=DEVNULL, stdout=log, stderr=log, start_new_session=True)  # noqa: S603 - The operator configures this script.
+        child = Popen(command, env=environment, stdin=DEVNULL, stdout=log, stderr=log, start_new_session=True)  # noqa: S603 - The operator configures this script.
     except OSError as error:
         raise script_failure(f"could not be started: {error.strerror}") from None
     try:

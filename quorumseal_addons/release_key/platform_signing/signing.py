@@ -26,19 +26,19 @@ from quorumseal.terminal.untrusted_text import as_name
 from quorumseal_addons.release_key.platform_signing.archive import (
     MAX_FILE_BYTES,
     ArchiveReader,
+    invalid_archive_error,
     unpacking,
     write_archive,
-    wrong_archive,
 )
 from quorumseal_addons.release_key.platform_signing.script import open_log, run_script, script_failure
 from quorumseal_addons.release_key.platform_signing.statement import write_statement
-from quorumseal_addons.release_key.signing_host import open_question
+from quorumseal_addons.release_key.signing_host import open_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 
 
-def sign_copies(
-    given: IO[bytes],
-    to: IO[bytes],
+def sign_platform_files(
+    source: IO[bytes],
+    output: IO[bytes],
     directory: Path,
     key: PrivateKey,
     script: Path,
@@ -56,40 +56,40 @@ def sign_copies(
     Returns:
         The release request, and the names and hashes of the files that the script produced or left unchanged.
     """
-    with TemporaryDirectory() as scratch, unpacking(given) as incoming, open_log(directory) as log:
-        question = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
-        request = open_question(question, directory, key.public, at=clock())
+    with TemporaryDirectory() as scratch, unpacking(source) as incoming, open_log(directory) as log:
+        sign_request = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
+        request = open_sign_request(sign_request, directory, key.public, at=clock())
         release = f"{request.product}@{request.version}"
-        own = [release + SUFFIX, release + COPIES_SUFFIX]
-        check_names([*own, *(subject.name for subject in files_in(request.artifacts))])
+        metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
+        check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])
         images = [image.pinned for image in images_in(request.artifacts)]
         require(
             all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images), "sign.image"
         )
         copies = _take_approved(incoming, request, Path(scratch))
         # Verify again, because a caller could delay the upload until after the release has been revoked.
-        open_question(question, directory, key.public, at=clock())
+        open_sign_request(sign_request, directory, key.public, at=clock())
 
         log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
         for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
             run_script(script, str(argument), name, request, log)
         try:
             results = [result for name, copy in copies.items() for result in _find_results(name, copy)]
-            check_names([*own, *(subject.name for subject, _ in results)])
+            check_names([*metadata_names, *(subject.name for subject, _ in results)])
         except QuorumsealError as error:
             log.write(f"{error} {error.facts}\n")
             raise script_failure("deleted its input file, or created a link or an invalid name") from None
         shipped = [subject for subject, _ in results]
         log.writelines(f"made {digest_text(subject)} {subject.name}\n" for subject in shipped)
         # Verify a third time, because the release could also have been revoked while the script was running.
-        open_question(question, directory, key.public, at=clock())
+        open_sign_request(sign_request, directory, key.public, at=clock())
 
-        answer = {subject.name: path for subject, path in results} | {
-            name: Path(scratch, name) for name in own
+        output_files = {subject.name: path for subject, path in results} | {
+            name: Path(scratch, name) for name in metadata_names
         }
-        answer[own[0]].write_bytes(question.bundle)
-        answer[own[1]].write_bytes(write_statement(request, shipped, key))
-        write_archive(answer, to)
+        output_files[metadata_names[0]].write_bytes(sign_request.bundle)
+        output_files[metadata_names[1]].write_bytes(write_statement(request, shipped, key))
+        write_archive(output_files, output)
     return request, shipped
 
 
@@ -99,21 +99,25 @@ def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> 
     Raises:
         UserFacingError: The archive does not contain exactly the approved files.
     """
-    wanted = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
+    approved = {subject.name: subject.digest.sha256 for subject in files_in(request.artifacts)}
     release, copies = f"{request.product} {request.version}", dict[str, Path]()
     while found := incoming.find_next(MAX_FILE_BYTES):
-        name, pieces = found
-        if name not in wanted or name in copies:
-            raise wrong_archive(f"{as_name(name)} is not part of {release}, or is in the archive twice")
+        name, chunks = found
+        if name not in approved or name in copies:
+            raise invalid_archive_error(
+                f"{as_name(name)} is not part of {release}, or is in the archive twice"
+            )
         copies[name] = scratch / str(len(copies)) / re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
         copies[name].parent.mkdir()
         with copies[name].open("x+b") as copy:
-            copy.writelines(pieces)
+            copy.writelines(chunks)
             copy.seek(0)
-            if hashlib.file_digest(copy, "sha256").digest() != wanted[name]:
-                raise wrong_archive(f"{as_name(name)} does not match the approved file", "artifact.other")
-    if missing := wanted.keys() - copies.keys():
-        raise wrong_archive(f"{as_name(min(missing))} of {release} is missing from the archive")
+            if hashlib.file_digest(copy, "sha256").digest() != approved[name]:
+                raise invalid_archive_error(
+                    f"{as_name(name)} does not match the approved file", "artifact.other"
+                )
+    if missing := approved.keys() - copies.keys():
+        raise invalid_archive_error(f"{as_name(min(missing))} of {release} is missing from the archive")
     return copies
 
 
@@ -125,8 +129,10 @@ def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
     require(copy.is_file(), "sign.script", removed=name)
     parent, slash, last = name.rpartition("/")
     for file in hash_files(find_files([str(copy.parent)]), no_progress):
-        called = last + file.path.removeprefix(copy.name) if file.path.startswith(copy.name) else file.path
+        result_name = (
+            last + file.path.removeprefix(copy.name) if file.path.startswith(copy.name) else file.path
+        )
         yield (
-            Subject(name=parent + slash + called, digest=Sha256(sha256=file.sha256)),
+            Subject(name=parent + slash + result_name, digest=Sha256(sha256=file.sha256)),
             copy.parent / file.path,
         )

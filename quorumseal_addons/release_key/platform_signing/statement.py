@@ -38,8 +38,8 @@ class DerivationStatement(Predicate, kw_only=True):
 
 def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
     """Return a signed derivation statement that links the ``shipped`` files to the release request."""
-    said = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
-    return canonical_json(sign_payload(write_payload(said, shipped), key).to_json())
+    statement = DerivationStatement(request=request.digest, approved=files_in(request.artifacts))
+    return canonical_json(sign_payload(write_payload(statement, shipped), key).to_json())
 
 
 def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
@@ -54,15 +54,19 @@ def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tu
     key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
     if key is None:
         reason = f"no release key for {request.product} has signed the statement about platform-signed files"
-        next_step = "The key may have changed since the release. Specify the newest status.json with --status."
+        next_step = (
+            "The key may have changed since the release. Specify the newest status.json with --status."
+        )
         raise UserFacingError("copies.signature", reason, next_step)
     subjects = FieldReader(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
-    said = read_payload_about(envelope.payload, {DerivationStatement: shipped})
-    is_about_it = (said.request, said.approved) == (request.digest, files_in(request.artifacts))
+    statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
+    is_same_release = (statement.request, statement.approved) == (request.digest, files_in(request.artifacts))
     # Without this check, the key alone could omit a file and pass off the rest as the complete release.
-    is_whole = {subject.name for subject in said.approved} <= {subject.name for subject in files_in(shipped)}
-    if not is_about_it or not is_whole or request.action is not Action.RELEASE:
+    is_complete = {subject.name for subject in statement.approved} <= {
+        subject.name for subject in files_in(shipped)
+    }
+    if not is_same_release or not is_complete or request.action is not Action.RELEASE:
         reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
         raise UserFacingError("copies.other", reason, "Download all files of the release again.")
     return key, shipped

@@ -26,8 +26,8 @@ def main() -> None:
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|") as archive:
         for member in (info for info in archive if not info.isdir()):
             content = archive.extractfile(member) if member.isfile() and not member.issparse() else None
-            head = {"name": member.name.removeprefix("./"), "size": member.size if content else -1}
-            sys.stdout.buffer.write(json.dumps(head).encode() + b"\n")
+            header = {"name": member.name.removeprefix("./"), "size": member.size if content else -1}
+            sys.stdout.buffer.write(json.dumps(header).encode() + b"\n")
             if content:
                 shutil.copyfileobj(content, sys.stdout.buffer)
             sys.stdout.buffer.flush()

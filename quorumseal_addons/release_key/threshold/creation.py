@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal release-key create --holders``: the holders' agents make a key, and it is proposed."""
+"""Implements ``quorumseal release-key create --holders``, which creates and proposes a threshold key."""
 
 import sys
 import time
@@ -27,7 +27,7 @@ from quorumseal_addons.release_key.threshold.long_polling import HolderFailure, 
 from quorumseal_addons.release_key.threshold.protocol import ORDERING, KeyGenerationRequest, write_message
 
 MAX_WAIT_SECONDS: Final = 150.0
-"""Long enough for a colleague who is called to start their agent."""
+"""How long to wait for the holders, which leaves time to ask a colleague to start their agent."""
 _CALL_SECONDS: Final = 30.0
 
 
@@ -40,35 +40,40 @@ class HolderOptions(AgentOptions, YesOption):
 
 
 def add_holder_options(parser: ArgumentParser) -> None:
+    """Add the options that ``release-key create`` and ``release-key reshare`` use to specify the holders."""
     add = parser.add_argument
-    add("--holders", type=_read_names, metavar="NAME,…", help="those whose agents get a share each")
-    add("--threshold", type=int, metavar="N", help="how many of the holders make a signature")
+    add("--holders", type=_read_names, metavar="NAME,…", help="the signers whose agents each get a key share")
+    add("--threshold", type=int, metavar="N", help="the number of holders that are required to sign")
     add(
         "--one-administrator",
         type=_read_names,
         metavar="NAME,…",
-        help="the holders whose machines one person runs",
+        help="the holders whose computers are administered by the same person",
     )
     add_yes_option(parser)
     add_host_options(parser)
 
 
-def create_in_shares(options: HolderOptions, products: frozenset[str]) -> None:
-    """The root's checks, which ``propose`` runs, find out whether the holders really made the key."""
+def create_threshold_key(options: HolderOptions, products: frozenset[str]) -> None:
+    """Have the holders' agents generate a threshold key, and propose a policy that lists the key.
+
+    The coordinator's response is not trusted. ``propose`` runs the policy administrators' checks, which
+    verify that the holders really generated the key.
+    """
     names = options.holders or frozenset()
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
     with open_host(options) as host:
         with host.log() as (state, _):
             config, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
-        check_wish(names, needed, one_administrator, state.policy)
+        check_holder_options(names, needed, one_administrator, state.policy)
         if host.name not in config.root:
-            reason = "Only a member of the root proposes a release key"
+            reason = "Only a policy administrator can propose a release key"
             raise UserFacingError("proposal.not_yours", reason, f"Ask {all_of(config.root, 'or')}.")
         if former and (left := _products_of(former.key, state.policy) - products):
-            reason = f"Only one key can be in shares, and the present one also signs {all_of(left)}"
-            raise UserFacingError("usage.arguments", reason, "Name these with --product, too.")
-        made = _order(host, KeyGenerationRequest(names=names, needed=needed))
-        key = Key.of(made.public_key)
+            reason = f"There can be only one threshold key, and the current key also signs {all_of(left)}"
+            raise UserFacingError("usage.arguments", reason, "Add a --product option for each such product.")
+        record = _request_key(host, KeyGenerationRequest(names=names, needed=needed))
+        key = Key.of(record.public_key)
         others = (replace(key, products=key.products - products) for key in config.release_keys)
         listed = (*(key for key in others if key.products), ReleaseKey(key=key, products=products))
         holders = KeyShareHolders(
@@ -76,24 +81,25 @@ def create_in_shares(options: HolderOptions, products: frozenset[str]) -> None:
             names=names,
             needed=needed,
             one_administrator=one_administrator,
-            making=DkgAttestation(dealings=made.digest, confirmations=made.confirmations),
+            making=DkgAttestation(dealings=record.digest, confirmations=record.confirmations),
         )
         edit_options = PolicyEditOptions(holders=holders, is_unattended=options.yes)
         propose(options, replace(config, release_keys=listed), edit_options, yes=options.yes)
 
 
-def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:
+def check_holder_options(
+    names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy
+) -> None:
+    """Check that the requested holders and threshold are valid under ``policy``."""
     if not MIN_NEEDED_HOLDERS <= needed <= len(names) <= MAX_HOLDERS:
-        reason = f"A key in shares has up to {MAX_HOLDERS} holders, of whom two or more sign"
-        raise UserFacingError(
-            "usage.arguments", reason, "Write it like --holders alice,bob,carol --threshold 2"
-        )
+        reason = f"A threshold key needs 2 to {MAX_HOLDERS} holders, and a threshold from 2 to their number"
+        raise UserFacingError("usage.arguments", reason, "For example: --holders alice,bob,cy --threshold 2")
     if without := names - {key.name for key in agents_of(names, policy)}:
-        reason = f"The policy lists no agent of {all_of(without)} that could keep a share"
-        raise UserFacingError("usage.arguments", reason, "Name other --holders.")
+        reason = f"The policy lists no agent that could hold a key share for {all_of(without)}"
+        raise UserFacingError("usage.arguments", reason, "Specify different signers with --holders.")
     if others := one_administrator - names:
-        reason = f"--one-administrator names {all_of(others)}, and --holders does not"
-        raise UserFacingError("usage.arguments", reason, "Name only holders there.")
+        reason = f"--one-administrator lists {all_of(others)}, but --holders does not"
+        raise UserFacingError("usage.arguments", reason, "List only key share holders in that option.")
     check_needed(names, needed, policy)
 
 
@@ -106,27 +112,27 @@ def _products_of(key: str, policy: Policy) -> frozenset[str]:
     )
 
 
-def _order(host: AgentHost, order: KeyGenerationRequest) -> ThresholdKey:
-    """Wait for holders who are away, and for no others."""
-    said, until = "", time.monotonic() + MAX_WAIT_SECONDS
+def _request_key(host: AgentHost, request: KeyGenerationRequest) -> ThresholdKey:
+    """Ask the coordinator to run the DKG. Retry while holders are offline, but stop on any other failure."""
+    last_reason, until = "", time.monotonic() + MAX_WAIT_SECONDS
     while True:
         faults = {}
         try:
-            if answer := host.call(ORDERING, write_message(order), wait_seconds=_CALL_SECONDS):
-                return read_shared_key(answer)
+            if response := host.call(ORDERING, write_message(request), wait_seconds=_CALL_SECONDS):
+                return read_shared_key(response)
         except QuorumsealError as error:
             if error.code != "add_on.holders":
                 raise
             named = ((fault, error.facts.get(fault)) for fault in HolderFailure)
             faults = {name: fault for fault, names in named if isinstance(names, tuple) for name in names}
-        missing = HoldersMissingError({name: faults[name] for name in order.names & faults.keys()})
+        failure = HoldersMissingError({name: faults[name] for name in request.names & faults.keys()})
         if time.monotonic() >= until or {*faults.values()} - {HolderFailure.AWAY, HolderFailure.SILENT}:
-            raise missing
-        if faults and missing.reason != said:
-            Screen(sys.stderr).say(Severity.WAITING, f"{missing.reason}. Waiting for quorumseal agent run.")
-            said = missing.reason
+            raise failure
+        if faults and failure.reason != last_reason:
+            Screen(sys.stderr).say(Severity.WAITING, f"{failure.reason}. Waiting for their agents to run.")
+            last_reason = failure.reason
         time.sleep(1)
 
 
 def _read_names(text: str) -> frozenset[str]:
-    return frozenset(read_name(each.strip()) for each in text.split(","))
+    return frozenset(read_name(name.strip()) for name in text.split(","))

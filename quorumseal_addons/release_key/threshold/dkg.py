@@ -40,7 +40,7 @@ from quorumseal_addons.release_key.threshold.ed25519_group import (
     check_scalar,
     evaluate,
     evaluate_public,
-    find_weight,
+    lagrange_coefficient,
     multiply_base,
     multiply_point,
     multiply_scalars,
@@ -119,10 +119,10 @@ class ThresholdKey(JsonObject):
     """One signature per holder, in order, confirming that they saw these contributions and a valid share."""
 
     def __post_init__(self) -> None:
-        due = [
+        expected = [
             (participant.name, self.plan.needed, len(self.plan.holders)) for participant in self.plan.dealers
         ]
-        if due != [
+        if expected != [
             (contribution.dealer, len(contribution.commitments), len(contribution.shares))
             for contribution in self.dealings
         ]:
@@ -135,8 +135,8 @@ class ThresholdKey(JsonObject):
     @property
     def digest(self) -> str:
         """The digest that identifies this set of shares. It does not cover the confirmations."""
-        dealt: list[JsonValue] = [contribution.to_json() for contribution in self.dealings]
-        return digest_of(write_json({"plan": self.plan.to_json(), "dealings": dealt}))
+        contributions: list[JsonValue] = [contribution.to_json() for contribution in self.dealings]
+        return digest_of(write_json({"plan": self.plan.to_json(), "dealings": contributions}))
 
     @property
     def _commitments(self) -> list[bytes]:
@@ -169,27 +169,27 @@ class ThresholdKey(JsonObject):
 
     def find_unconfirmed(self) -> Iterator[str]:
         """Yield the names of the holders whose confirmation of this key is missing or invalid."""
-        said = self._confirmed_text
+        message = self._confirmed_text
         confirmed = dict(zip(self.plan.holders, self.confirmations, strict=False))
         for holder in self.plan.holders:
             try:
-                holder.agent_key.verify(confirmed.get(holder, b""), said)
+                holder.agent_key.verify(confirmed.get(holder, b""), message)
             except QuorumsealError:
                 yield holder.name
 
     def check_confirmations(self) -> None:
         """Raise ``ThresholdKeyError`` unless the agent of every holder has confirmed this key."""
-        if missing := [*self.find_unconfirmed()]:
-            raise ThresholdKeyError(f"{', '.join(missing)} did not confirm this key")
+        if unconfirmed := [*self.find_unconfirmed()]:
+            raise ThresholdKeyError(f"{', '.join(unconfirmed)} did not confirm this key")
 
 
 @lru_cache(maxsize=2)
 def read_shared_key(data: bytes) -> ThresholdKey:
     """Parse the public record of a threshold key, without verifying its contributions or confirmations."""
     fields = FieldReader(read_json(data))
-    made = ThresholdKey.read(fields)
+    record = ThresholdKey.read(fields)
     fields.require_all_read()
-    return made
+    return record
 
 
 def deal_new_secret(
@@ -207,16 +207,16 @@ def hand_on(
     randomness: Callable[[int], bytes],
 ) -> DkgContribution:
     """Return a dealer's contribution to a reshare, which splits their old share among the new holders."""
-    secret = multiply_scalars(_weight_of(old, params, dealer), open_share(old, dealer, agent))
+    secret = multiply_scalars(_dealer_coefficient(old, params, dealer), open_share(old, dealer, agent))
     return _deal(params, dealer, agent, randomness, secret)
 
 
-def _weight_of(old: ThresholdKey, params: DkgParams, dealer: str) -> bytes:
+def _dealer_coefficient(old: ThresholdKey, params: DkgParams, dealer: str) -> bytes:
     """Return the Lagrange coefficient for a dealer's share, after checking that enough old holders deal."""
     if len(params.old_holders) < old.plan.needed or not {*params.old_holders} <= {*old.plan.holders}:
         raise ThresholdKeyError(f"resharing this key requires {old.plan.needed} of its current holders")
     numbers = [old.plan.number_of(participant.name) for participant in params.old_holders]
-    return find_weight(old.plan.number_of(dealer), numbers)
+    return lagrange_coefficient(old.plan.number_of(dealer), numbers)
 
 
 def _deal(
@@ -236,9 +236,9 @@ def _deal(
         for number, holder in enumerate(params.holders, start=1)
     )
     nonces = Nonces(secret, randomness)
-    said = b"".join((context, *commitments, *shares))
-    alone = SigningRound(commitments[0], said, {1: nonces.commitment})
-    proof = alone.join_parts({1: alone.make_part(1, secret, nonces)})
+    message = b"".join((context, *commitments, *shares))
+    proof_round = SigningRound(commitments[0], message, {1: nonces.commitment})
+    proof = proof_round.aggregate({1: proof_round.sign_share(1, secret, nonces)})
     return DkgContribution(
         dealer=dealer,
         commitments=commitments,
@@ -276,31 +276,35 @@ def check_dealing(params: DkgParams, contribution: DkgContribution, old: Thresho
     )
     dealer.agent_key.verify(contribution.signature, _DEALING + contribution.proof)
     if old is not None:
-        due = multiply_point(
-            _weight_of(old, params, contribution.dealer), old.public_share(contribution.dealer)
+        expected = multiply_point(
+            _dealer_coefficient(old, params, contribution.dealer), old.public_share(contribution.dealer)
         )
-        if due != contribution.commitments[0]:
+        if expected != contribution.commitments[0]:
             raise ThresholdKeyError(f"{contribution.dealer} reshared a secret that is not their key share")
 
 
-def find_wrong_dealers(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
+def find_wrong_dealers(record: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
     """Yield the dealers whose contribution is invalid, or who sent an invalid share to holder ``name``."""
-    for contribution in made.dealings:
+    for contribution in record.dealings:
         try:
-            check_dealing(made.plan, contribution)
-            share = _open(made.plan, contribution, name, agent)
-            if multiply_base(share) != evaluate_public(contribution.commitments, made.plan.number_of(name)):
+            check_dealing(record.plan, contribution)
+            share = _decrypt_share(record.plan, contribution, name, agent)
+            if multiply_base(share) != evaluate_public(contribution.commitments, record.plan.number_of(name)):
                 yield contribution.dealer
         except QuorumsealError:
             yield contribution.dealer
 
 
-def open_share(made: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> bytes:
+def open_share(record: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> bytes:
     """Decrypt and return a holder's secret key share, which is never stored in unencrypted form."""
-    return add_scalars(_open(made.plan, contribution, name, agent) for contribution in made.dealings)
+    return add_scalars(
+        _decrypt_share(record.plan, contribution, name, agent) for contribution in record.dealings
+    )
 
 
-def _open(params: DkgParams, contribution: DkgContribution, name: str, agent: Ed25519PrivateKey) -> bytes:
+def _decrypt_share(
+    params: DkgParams, contribution: DkgContribution, name: str, agent: Ed25519PrivateKey
+) -> bytes:
     public, secret = bindings.crypto_sign_seed_keypair(agent.seed)
     try:
         opened = bindings.crypto_box_seal_open(

@@ -21,7 +21,7 @@ from quorumseal_addons.release_key.threshold.long_polling import (
     HolderFailure,
     HolderPollQueue,
     HoldersMissingError,
-    missing,
+    holders_error,
 )
 from quorumseal_addons.release_key.threshold.protocol import HolderRequest, HolderResponse
 
@@ -29,7 +29,7 @@ HOLDERS_SECONDS: Final = 3.0
 """How long to wait for holders whose agents are not currently connected."""
 
 
-def make_key(room: HolderPollQueue, params: DkgParams, old: ThresholdKey | None = None) -> ThresholdKey:
+def make_key(polls: HolderPollQueue, params: DkgParams, old: ThresholdKey | None = None) -> ThresholdKey:
     """Collect and check the dealers' contributions, and have every holder confirm the resulting key.
 
     Args:
@@ -38,75 +38,74 @@ def make_key(room: HolderPollQueue, params: DkgParams, old: ThresholdKey | None 
     Raises:
         HoldersMissingError: A holder was unavailable, refused, or sent invalid data.
     """
-    dealings = {
-        participant: _find_dealing(params, participant.name, answer, old)
-        for participant, answer in _ask_all(room, params.dealers, HolderRequest(deal=params)).items()
+    contributions = {
+        participant: _find_contribution(params, participant.name, response, old)
+        for participant, response in _ask_all(polls, params.dealers, HolderRequest(deal=params)).items()
     }
     _require_none(
         {
             participant.name: HolderFailure.LIED
-            for participant, contribution in dealings.items()
+            for participant, contribution in contributions.items()
             if contribution is None
         }
     )
-    made = ThresholdKey(plan=params, dealings=tuple(filter(None, map(dealings.get, params.dealers))))
-    answers = _ask_all(room, params.holders, HolderRequest(confirm=made))
-    made = replace(
-        made, confirmations=tuple(answers[participant].confirmation or b"" for participant in params.holders)
+    record = ThresholdKey(plan=params, dealings=tuple(filter(None, map(contributions.get, params.dealers))))
+    responses = _ask_all(polls, params.holders, HolderRequest(confirm=record))
+    record = replace(
+        record,
+        confirmations=tuple(responses[participant].confirmation or b"" for participant in params.holders),
     )
-    _require_none(dict.fromkeys(made.find_unconfirmed(), HolderFailure.LIED))
-    return made
+    _require_none(dict.fromkeys(record.find_unconfirmed(), HolderFailure.LIED))
+    return record
 
 
-def hand_key_on(
-    room: HolderPollQueue, old: ThresholdKey, remaining: Sequence[Participant], params: DkgParams
+def reshare_key(
+    polls: HolderPollQueue, old: ThresholdKey, remaining: Sequence[Participant], params: DkgParams
 ) -> ThresholdKey:
     """Reshare a key to the holders in ``params``, if enough ``remaining`` holders have explicitly agreed."""
-    present = room.list_present()
+    present = polls.list_present()
     ready = [participant for participant in remaining if present.get(participant) == old.digest]
-    answers = room.ask(room.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=params))
-    agreeing = [participant for participant, answer in answers.items() if answer.agrees]
+    responses = polls.ask(polls.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=params))
+    agreeing = [participant for participant, response in responses.items() if response.agrees]
     if len(agreeing) < old.plan.needed:
         others = (participant for participant in remaining if participant not in agreeing)
-        raise missing(
+        raise holders_error(
             {
-                participant: HolderFailure.UNDECIDED if participant in answers else HolderFailure.AWAY
+                participant: HolderFailure.UNDECIDED if participant in responses else HolderFailure.AWAY
                 for participant in others
             }
         )
     # The dealers are chosen at random. With a fixed choice, a holder who agrees but never contributes could
     # block the reshare forever.
     dealers = SystemRandom().sample(agreeing, old.plan.needed)
-    return make_key(room, replace(params, old_holders=tuple(dealers)), old)
+    return make_key(polls, replace(params, old_holders=tuple(dealers)), old)
 
 
 def _ask_all(
-    room: HolderPollQueue, holders: Sequence[Participant], question: HolderRequest
+    polls: HolderPollQueue, holders: Sequence[Participant], request: HolderRequest
 ) -> Mapping[Participant, HolderResponse]:
     """Send a request to all of ``holders``, and raise an error unless every holder complies.
 
     An accusation of sending an invalid share counts only if it names a dealer. Otherwise, one holder could
     put the blame on all other holders.
     """
-    taken = room.take(holders, len(holders), seconds=HOLDERS_SECONDS)
+    taken = polls.take(holders, len(holders), seconds=HOLDERS_SECONDS)
     if not taken:
-        raise missing(dict.fromkeys({*holders} - room.list_present().keys(), HolderFailure.AWAY))
-    answers = room.ask(taken, question)
+        raise holders_error(dict.fromkeys({*holders} - polls.list_present().keys(), HolderFailure.AWAY))
+    responses = polls.ask(taken, request)
     refused = {
-        participant: answer
-        for participant, answer in answers.items()
-        if not (answer.dealing or answer.confirmation)
+        participant: response
+        for participant, response in responses.items()
+        if not (response.dealing or response.confirmation)
     }
-    dealers = (
-        {contribution.dealer for contribution in question.confirm.dealings} if question.confirm else set()
-    )
-    accused = dealers.intersection(name for answer in refused.values() for name in answer.wrong_dealers)
+    dealers = {contribution.dealer for contribution in request.confirm.dealings} if request.confirm else set()
+    accused = dealers.intersection(name for response in refused.values() for name in response.wrong_dealers)
     _require_none(
-        {participant.name: HolderFailure.SILENT for participant in holders if participant not in answers}
+        {participant.name: HolderFailure.SILENT for participant in holders if participant not in responses}
         | {participant.name: HolderFailure.REFUSED for participant in refused}
         | dict.fromkeys(accused, HolderFailure.ACCUSED)
     )
-    return answers
+    return responses
 
 
 def _require_none(faults: Mapping[str, HolderFailure]) -> None:
@@ -114,11 +113,11 @@ def _require_none(faults: Mapping[str, HolderFailure]) -> None:
         raise HoldersMissingError(faults)
 
 
-def _find_dealing(
-    params: DkgParams, dealer: str, answer: HolderResponse, old: ThresholdKey | None
+def _find_contribution(
+    params: DkgParams, dealer: str, response: HolderResponse, old: ThresholdKey | None
 ) -> DkgContribution | None:
     """Return the contribution in a dealer's response, or None if it is missing or fails the public checks."""
-    contribution = answer.dealing
+    contribution = response.dealing
     if contribution is None or contribution.dealer != dealer:
         return None
     try:

@@ -70,12 +70,12 @@ def check_point(data: bytes) -> bytes:
     return data
 
 
-def find_weight(number: int, numbers: Iterable[int]) -> bytes:
+def lagrange_coefficient(number: int, numbers: Iterable[int]) -> bytes:
     """Return the Lagrange coefficient at zero for participant ``number`` among participants ``numbers``."""
-    above = below = 1
+    numerator = denominator = 1
     for other in set(numbers) - {number}:
-        above, below = above * other % ORDER, below * (other - number) % ORDER
-    return write_scalar(above * pow(below, -1, ORDER))
+        numerator, denominator = numerator * other % ORDER, denominator * (other - number) % ORDER
+    return write_scalar(numerator * pow(denominator, -1, ORDER))
 
 
 def evaluate(coefficients: Sequence[bytes], number: int) -> bytes:

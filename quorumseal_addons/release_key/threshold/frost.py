@@ -16,7 +16,7 @@ from quorumseal_addons.release_key.threshold.ed25519_group import (
     add_scalars,
     check_point,
     check_scalar,
-    find_weight,
+    lagrange_coefficient,
     multiply_base,
     multiply_point,
     multiply_scalars,
@@ -53,9 +53,9 @@ class Nonces:
         return secrets[0], secrets[1]
 
 
-def read_commitment(both: bytes) -> tuple[bytes, bytes]:
+def read_commitment(commitment: bytes) -> tuple[bytes, bytes]:
     """Validate a nonce commitment, and return its hiding point and its binding point."""
-    return check_point(both[:_POINT_BYTES]), check_point(both[_POINT_BYTES:])
+    return check_point(commitment[:_POINT_BYTES]), check_point(commitment[_POINT_BYTES:])
 
 
 class SigningRound(Frozen, kw_only=False):
@@ -69,7 +69,9 @@ class SigningRound(Frozen, kw_only=False):
 
     def binding_factor_input(self, number: int) -> bytes:
         """Return the bytes that are hashed to derive a participant's binding factor (section 4.4)."""
-        listed = b"".join(write_scalar(signer) + self.commitments[signer] for signer in sorted(self.commitments))
+        listed = b"".join(
+            write_scalar(signer) + self.commitments[signer] for signer in sorted(self.commitments)
+        )
         message, commitments = _hash(_CONTEXT, b"msg", self.message), _hash(_CONTEXT, b"com", listed)
         return self.key + message + commitments + write_scalar(number)
 
@@ -77,7 +79,7 @@ class SigningRound(Frozen, kw_only=False):
         """Return the scalar that binds a participant's nonces to this message and to all commitments."""
         return reduce_scalar(_hash(_CONTEXT, b"rho", self.binding_factor_input(number)))
 
-    def make_part(self, number: int, share: bytes, nonces: Nonces) -> bytes:
+    def sign_share(self, number: int, share: bytes, nonces: Nonces) -> bytes:
         """Return a holder's signature share. The caller must already have authorized the message."""
         hiding, binding = nonces.spend()
         if self.commitments.get(number) != nonces.commitment:
@@ -85,13 +87,15 @@ class SigningRound(Frozen, kw_only=False):
         bound = multiply_scalars(binding, self.binding_factor(number))
         return add_scalars([hiding, bound, multiply_scalars(self._challenge(number), share)])
 
-    def check_part(self, number: int, part: bytes, public_share: bytes) -> None:
+    def check_signature_share(self, number: int, part: bytes, public_share: bytes) -> None:
         """Raise ``ThresholdKeyError`` unless ``part`` is a valid signature share of holder ``number``."""
-        due = add_points([self._nonce_point(number), multiply_point(self._challenge(number), public_share)])
-        if multiply_base(check_scalar(part)) != due:
+        expected = add_points(
+            [self._nonce_point(number), multiply_point(self._challenge(number), public_share)]
+        )
+        if multiply_base(check_scalar(part)) != expected:
             raise ThresholdKeyError(f"the signature share of holder {number} is invalid")
 
-    def join_parts(self, parts: Mapping[int, bytes]) -> bytes:
+    def aggregate(self, parts: Mapping[int, bytes]) -> bytes:
         """Aggregate signature shares into an ordinary Ed25519 signature, which the caller must verify."""
         return self._point + add_scalars(map(check_scalar, parts.values()))
 
@@ -107,4 +111,4 @@ class SigningRound(Frozen, kw_only=False):
     def _challenge(self, number: int) -> bytes:
         """Return the Ed25519 challenge multiplied by the holder's Lagrange coefficient."""
         challenge = reduce_scalar(_hash(self._point, self.key, self.message))
-        return multiply_scalars(find_weight(number, self.commitments), challenge)
+        return multiply_scalars(lagrange_coefficient(number, self.commitments), challenge)

@@ -42,11 +42,11 @@ from quorumseal_addons.release_key.threshold.protocol import (
     PartialSignRequest,
 )
 from quorumseal_addons.release_key.threshold.resharing import (
-    check_copy,
-    is_handed_on,
+    check_key_record,
     is_in_use,
     is_newer,
     list_holders,
+    matches_policy,
 )
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 
@@ -69,86 +69,93 @@ class KeyShareHolder:
         if not isinstance(key, Ed25519PrivateKey):
             raise ThresholdKeyError("a key share requires an agent key that is an Ed25519 key in a file")
         self._host, self._now, self._key = host, now, key
-        self._kept, self._me = StoredShares(host.directory), Participant(name=host.name, agent=key.public.raw)
+        self._storage, self._me = (
+            StoredShares(host.directory),
+            Participant(name=host.name, agent=key.public.raw),
+        )
         self._nonces: tuple[Nonces, datetime] | None = None
-        self._hold(self._kept.find_key())
+        self._load_share(self._storage.find_key())
 
-    def make_call(self, answer: HolderResponse | None) -> HolderPoll:
+    def make_call(self, response: HolderResponse | None) -> HolderPoll:
         """Return the next poll for the coordinator, with a fresh nonce commitment if this agent has a share.
 
         Args:
             response: The response to the previous request, which the poll delivers.
         """
-        if self._made is None:
-            return HolderPoll(answer=answer)
+        if self._record is None:
+            return HolderPoll(answer=response)
         nonces = Nonces(self._share, os.urandom)
         self._nonces = nonces, self._now()
-        return HolderPoll(answer=answer, shares=self._made.digest, commitment=nonces.commitment)
+        return HolderPoll(answer=response, shares=self._record.digest, commitment=nonces.commitment)
 
-    def answer(self, question: bytes) -> HolderResponse:
+    def answer(self, serialized: bytes) -> HolderResponse:
         """Check an untrusted, serialized ``HolderRequest`` and respond to it, or raise an error to refuse."""
-        asked, nonces, self._nonces = read_object(question, HolderRequest), self._nonces, None
+        request, nonces, self._nonces = read_object(serialized, HolderRequest), self._nonces, None
         with self._host.log() as (state, history):
             require_readable(state.settings)
-            if asked.sign and self._made and nonces:
-                return HolderResponse(part=self._sign(asked.sign, self._made, nonces, state, history))
-            if asked.compare:
-                return self._compare(asked.compare.key, [policy.policy for policy in all_policies(history)])
-        if asked.agree:
-            return HolderResponse(agrees=self._agrees(asked.agree, state.policy))
-        if asked.confirm:
-            return self._confirm(asked.confirm, state)
-        if params := asked.deal:
-            _check_plan(params, state)
+            if request.sign and self._record and nonces:
+                return HolderResponse(part=self._sign(request.sign, self._record, nonces, state, history))
+            if request.compare:
+                return self._compare(request.compare.key, [policy.policy for policy in all_policies(history)])
+        if request.agree:
+            return HolderResponse(agrees=self._agrees(request.agree, state.policy))
+        if request.confirm:
+            return self._confirm(request.confirm, state)
+        if params := request.deal:
+            _check_params(params, state)
             if not params.old_holders:
                 return HolderResponse(dealing=deal_new_secret(params, self._me.name, self._key, os.urandom))
-            if self._made and self._agrees(params, state.policy):
+            if self._record and self._agrees(params, state.policy):
                 return HolderResponse(
-                    dealing=hand_on(self._made, params, self._me.name, self._key, os.urandom)
+                    dealing=hand_on(self._record, params, self._me.name, self._key, os.urandom)
                 )
         raise ThresholdKeyError("this agent has no key share, or you have not agreed to reshare the key")
 
-    def _hold(self, made: ThresholdKey | None) -> None:
+    def _load_share(self, record: ThresholdKey | None) -> None:
         """Decrypt this agent's share of a key. A key that was dealt to a previous agent key is ignored."""
-        self._made = made if made and self._me in made.plan.holders else None
-        self._share = open_share(self._made, self._me.name, self._key) if self._made else b""
+        self._record = record if record and self._me in record.plan.holders else None
+        self._share = open_share(self._record, self._me.name, self._key) if self._record else b""
 
     def _agrees(self, params: DkgParams, policy: Policy) -> bool:
-        return bool(self._made and is_handed_on(params, policy) and self._kept.has_agreed(policy, self._made))
+        return bool(
+            self._record and matches_policy(params, policy) and self._storage.has_agreed(policy, self._record)
+        )
 
-    def _confirm(self, made: ThresholdKey, state: LogState) -> HolderResponse:
-        _check_plan(made.plan, state)
-        if self._me not in made.plan.holders:
+    def _confirm(self, record: ThresholdKey, state: LogState) -> HolderResponse:
+        _check_params(record.plan, state)
+        if self._me not in record.plan.holders:
             raise ThresholdKeyError("this agent is not a holder of that key")
-        if wrong := tuple(find_wrong_dealers(made, self._me.name, self._key)):
+        if wrong := tuple(find_wrong_dealers(record, self._me.name, self._key)):
             return HolderResponse(wrong_dealers=wrong)
-        if made.plan.old_holders and not is_in_use(made, state.policy):
+        if record.plan.old_holders and not is_in_use(record, state.policy):
             raise ThresholdKeyError("the reshared key is not the release key in the policy")
-        return HolderResponse(confirmation=made.confirm(self._key))
+        return HolderResponse(confirmation=record.confirm(self._key))
 
-    def _compare(self, sent: ThresholdKey | None, policies: list[Policy]) -> HolderResponse:
+    def _compare(self, received: ThresholdKey | None, policies: list[Policy]) -> HolderResponse:
         """Synchronize this agent's record of the key with the coordinator's record.
 
         The agent returns its own record if the coordinator's is missing or older. Otherwise, the agent stores
         the coordinator's record, or deletes its own if a newer record no longer lists the agent as a holder.
         """
-        kept = self._made if self._made and is_in_use(self._made, policies[-1]) else None
-        if kept and (sent is None or is_newer(kept, sent, policies)):
-            return HolderResponse(newer=kept)
-        if sent is not None:
-            check_copy(sent, policies)
-            if self._me in sent.plan.holders:  # In this case, the agent itself confirmed the record earlier.
-                self._kept.keep(sent)
-                self._hold(sent)
-            elif kept and is_newer(sent, kept, policies):
-                self._kept.forget()
-                self._hold(None)
+        own_record = self._record if self._record and is_in_use(self._record, policies[-1]) else None
+        if own_record and (received is None or is_newer(own_record, received, policies)):
+            return HolderResponse(newer=own_record)
+        if received is not None:
+            check_key_record(received, policies)
+            if (
+                self._me in received.plan.holders
+            ):  # In this case, the agent itself confirmed the record earlier.
+                self._storage.keep(received)
+                self._load_share(received)
+            elif own_record and is_newer(received, own_record, policies):
+                self._storage.forget()
+                self._load_share(None)
         return HolderResponse()
 
     def _sign(
         self,
-        asked: PartialSignRequest,
-        made: ThresholdKey,
+        request: PartialSignRequest,
+        record: ThresholdKey,
         committed: tuple[Nonces, datetime],
         state: LogState,
         history: LogHistory,
@@ -156,27 +163,27 @@ class KeyShareHolder:
         (nonces, since), at = committed, self._now()
         if not timedelta(0) <= at - since <= MAX_NONCE_AGE:
             raise ThresholdKeyError("the nonces for this request have expired, or the clock has changed")
-        _check_signers(asked, made, state)
-        ceremony_state = load_case(history, asked.request)
+        _check_signers(request, record, state)
+        ceremony_state = load_case(history, request.request)
         if (
             not ceremony_state.is_committed
             or standing_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
         ):
             raise ThresholdKeyError("the release is not valid according to this computer's copy of the log")
-        check_may_sign(made.public_key, ceremony_state.ceremony, state.policy)
+        check_may_sign(record.public_key, ceremony_state.ceremony, state.policy)
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ThresholdKeyError("the log has no recent witnessed status, so a revocation could be hidden")
-        messages = messages_of(state.root.organisation, ceremony_state.request, made.public_key)
-        message = next((message for message in messages if digest_of(message) == asked.message), None)
+        messages = messages_of(state.root.organisation, ceremony_state.request, record.public_key)
+        message = next((message for message in messages if digest_of(message) == request.message), None)
         if message is None:
             raise ThresholdKeyError("the message to sign does not belong to this release")
-        commitments = {commitment.number: commitment.commitment for commitment in asked.signers}
-        signing = SigningRound(made.public_key.raw, message, commitments)
-        return signing.make_part(made.plan.number_of(self._me.name), self._share, nonces)
+        commitments = {commitment.number: commitment.commitment for commitment in request.signers}
+        signing = SigningRound(record.public_key.raw, message, commitments)
+        return signing.sign_share(record.plan.number_of(self._me.name), self._share, nonces)
 
 
-def _check_plan(params: DkgParams, state: LogState) -> None:
+def _check_params(params: DkgParams, state: LogState) -> None:
     """Check that the proposed holders are unblocked agents in the active policy.
 
     For a reshare, the holders and the threshold must also be exactly what the policy specifies for the key.
@@ -186,22 +193,22 @@ def _check_plan(params: DkgParams, state: LogState) -> None:
         raise ThresholdKeyError("the proposed holders are not the agents that the policy lists")
     if any(key.key.id in state.blocked for key in agents_of(names, state.policy)):
         raise ThresholdKeyError("a blocked agent would receive a key share")
-    if params.old_holders and not is_handed_on(params, state.policy):
+    if params.old_holders and not matches_policy(params, state.policy):
         raise ThresholdKeyError("the policy lists different holders for the release key")
 
 
-def _check_signers(asked: PartialSignRequest, made: ThresholdKey, state: LogState) -> None:
+def _check_signers(request: PartialSignRequest, record: ThresholdKey, state: LogState) -> None:
     """Check that the signers are distinct, meet the threshold, and are holders under the active policy."""
     holders, numbers = (
         require_readable(state.settings).holders,
-        [commitment.number for commitment in asked.signers],
+        [commitment.number for commitment in request.signers],
     )
-    if holders is None or not is_in_use(made, state.policy) or asked.shares != made.digest:
+    if holders is None or not is_in_use(record, state.policy) or request.shares != record.digest:
         raise ThresholdKeyError("the request does not match this agent's share of the policy's release key")
     signers = [
-        participant for number, participant in enumerate(made.plan.holders, start=1) if number in numbers
+        participant for number, participant in enumerate(record.plan.holders, start=1) if number in numbers
     ]
-    if len(signers) != len(numbers) or len(signers) < max(holders.needed, made.plan.needed):
+    if len(signers) != len(numbers) or len(signers) < max(holders.needed, record.plan.needed):
         raise ThresholdKeyError("the request lists too few signers, or a duplicate or unknown signer")
     if not {*signers} <= {*list_holders(state.policy, holders.names)}:
         raise ThresholdKeyError("one of the signers is no longer a key share holder")

@@ -26,7 +26,7 @@ from quorumseal_addons.release_key.threshold.protocol import (
     write_message,
 )
 
-MAX_ANSWER_SECONDS: Final = 5.0
+MAX_RESPONSE_SECONDS: Final = 5.0
 """How long to wait for a response. A holder who does not respond is excluded from the next attempt."""
 
 
@@ -41,7 +41,7 @@ class HolderFailure(StrEnum):
     UNDECIDED = "undecided"
 
 
-_FAULTS: Final = {
+_FAILURE_TEXTS: Final = {
     HolderFailure.AWAY: "agent is not running",
     HolderFailure.SILENT: "agent did not respond in time",
     HolderFailure.REFUSED: "agent refused, see its output for the reason",
@@ -60,17 +60,20 @@ class HoldersMissingError(UserFacingError):
             for fault in HolderFailure
             if (names := tuple(name for name in sorted(faults) if faults[name] is fault))
         }
-        said = "; ".join(
-            f"{all_of(names)}: {_FAULTS[HolderFailure(fault)]}" for fault, names in self.by_fault.items()
+        message = "; ".join(
+            f"{all_of(names)}: {_FAILURE_TEXTS[HolderFailure(fault)]}"
+            for fault, names in self.by_fault.items()
         )
-        reason = "Not all required holders of the release key took part" + (f" ({said})" if said else "")
+        reason = "Not all required holders of the release key took part" + (
+            f" ({message})" if message else ""
+        )
         is_undecided = HolderFailure.UNDECIDED in self.by_fault
         command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
         next_step = "Ask the key share holders to run:"
         super().__init__("add_on.holders", reason, next_step, command=command, facts=self.by_fault)
 
 
-def missing(faults: Mapping[Participant, HolderFailure]) -> HoldersMissingError:
+def holders_error(faults: Mapping[Participant, HolderFailure]) -> HoldersMissingError:
     """Return the error that reports these holders and their failures."""
     return HoldersMissingError({holder.name: fault for holder, fault in faults.items()})
 
@@ -80,7 +83,7 @@ class PendingPoll(Frozen, eq=False):
 
     shares: str | None
     commitment: bytes
-    question: "Future[bytes]"
+    request: "Future[bytes]"
 
 
 class HolderPollQueue:
@@ -92,29 +95,29 @@ class HolderPollQueue:
     def __init__(self) -> None:
         self._changed = Condition()
         self._waiting: dict[Participant, PendingPoll] = {}
-        self._asked: dict[Participant, Future[HolderResponse | None]] = {}
+        self._awaiting: dict[Participant, Future[HolderResponse | None]] = {}
 
     def enter(self, call: AddOnCall) -> "Future[bytes]":
         """Handle a poll: record the agent's previous response, and return a future for its next request."""
-        holder, said = (
+        holder, message = (
             Participant(name=call.caller, agent=call.key.raw),
             read_object(call.message, HolderPoll),
         )
-        if said.shares:
+        if message.shares:
             # Reject an invalid commitment now. Otherwise, it would make the honest holders refuse to sign.
-            read_commitment(said.commitment or b"")
-        here = PendingPoll(shares=said.shares, commitment=said.commitment or b"", question=Future())
+            read_commitment(message.commitment or b"")
+        poll = PendingPoll(shares=message.shares, commitment=message.commitment or b"", request=Future())
         with self._changed:
-            if asked := self._asked.pop(holder, None):
-                asked.set_result(said.answer)
-            self._waiting[holder] = here
+            if asked := self._awaiting.pop(holder, None):
+                asked.set_result(message.answer)
+            self._waiting[holder] = poll
             self._changed.notify_all()
-        return here.question
+        return poll.request
 
     def list_present(self) -> dict[Participant, str | None]:
         """Return the agents that are waiting, each with the digest of the set of shares that it uses."""
         with self._changed:
-            return {holder: poll.shares for holder, poll in self._waiting.items() if not poll.question.done()}
+            return {holder: poll.shares for holder, poll in self._waiting.items() if not poll.request.done()}
 
     def take(
         self, holders: Collection[Participant], count: int, *, seconds: float, shares: str | None = None
@@ -134,7 +137,7 @@ class HolderPollQueue:
             return [
                 participant
                 for participant, call in calls
-                if not call.question.done() and shares in (None, call.shares)
+                if not call.request.done() and shares in (None, call.shares)
             ]
 
         with self._changed:
@@ -147,25 +150,27 @@ class HolderPollQueue:
             )
 
     def ask(
-        self, taken: Mapping[Participant, PendingPoll], question: HolderRequest
+        self, taken: Mapping[Participant, PendingPoll], request: HolderRequest
     ) -> dict[Participant, HolderResponse]:
         """Send a request to the given polls, and return the unverified responses in order of arrival.
 
         A holder who does not respond in time is omitted. So is an agent that was restarted, because its next
         poll contains no response.
         """
-        asked, written = dict[Future[HolderResponse | None], Participant](), write_message(question)
+        asked, serialized = dict[Future[HolderResponse | None], Participant](), write_message(request)
         with self._changed:
             for holder, call in taken.items():
-                if call.question.set_running_or_notify_cancel():
-                    self._asked[holder] = answer = Future[HolderResponse | None]()
-                    asked[answer] = holder
-                    call.question.set_result(written)
-        answers = {}
+                if call.request.set_running_or_notify_cancel():
+                    self._awaiting[holder] = future = Future[HolderResponse | None]()
+                    asked[future] = holder
+                    call.request.set_result(serialized)
+        responses = {}
         with suppress(TimeoutError):
-            for answer in as_completed(asked, MAX_ANSWER_SECONDS):
-                if (given := answer.result()) is not None:
-                    answers[asked[answer]] = given
+            for future in as_completed(asked, MAX_RESPONSE_SECONDS):
+                if (response := future.result()) is not None:
+                    responses[asked[future]] = response
         with self._changed:
-            self._asked = {holder: future for holder, future in self._asked.items() if future not in asked}
-        return answers
+            self._awaiting = {
+                holder: future for holder, future in self._awaiting.items() if future not in asked
+            }
+        return responses

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal release-key reshare``.
+"""Implements ``quorumseal release-key reshare``, which moves a threshold key to a new set of holders.
 
-It takes a yes by hand.  Otherwise two members of the root could name new holders, and have the key for good.
+A reshare needs the explicit agreement of existing key share holders. Otherwise, the policy administrators
+could appoint holders whom they control, and so obtain the key permanently.
 """
 
 import sys
@@ -27,16 +28,22 @@ from quorumseal.rules.policies import all_policies
 from quorumseal.rules.policy_settings import KeyShareHolders
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal_addons.release_key.threshold.creation import HolderOptions, add_holder_options, check_wish
+from quorumseal_addons.release_key.threshold.creation import (
+    HolderOptions,
+    add_holder_options,
+    check_holder_options,
+)
 from quorumseal_addons.release_key.threshold.dkg import Participant
-from quorumseal_addons.release_key.threshold.resharing import is_handed_on, is_in_use, list_holders
+from quorumseal_addons.release_key.threshold.resharing import is_in_use, list_holders, matches_policy
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 
 ABOUT: Final = """\
-Agree to pass your share of the release key on to the holders that the policy
-now names. The public key stays. It takes as many holders as make a signature.
+Agree to reshare the threshold release key to the holders that the policy now
+lists. The public key does not change. The number of holders who must agree is
+the same as the number who are required to sign.
 
-With --holders or --threshold, a member of the root proposes other holders."""
+With --holders or --threshold, a policy administrator proposes new holders or a
+new threshold instead."""
 
 add_arguments: Final = add_holder_options
 
@@ -53,9 +60,9 @@ def run(options: Options) -> int:
                 [policy.policy for policy in all_policies(history)],
             )
         if holders is None:
-            reason = "The policy has no release key in shares, so there is nothing to hand on"
+            reason = "The policy has no threshold release key, so there is nothing to reshare"
             command = "quorumseal release-key create --help"
-            raise UserFacingError("shares.none", reason, "See how to make one:", command=command)
+            raise UserFacingError("shares.none", reason, "To learn how to create one, run:", command=command)
         if options.holders or options.threshold is not None or options.one_administrator:
             edit_options = PolicyEditOptions(
                 holders=_changed(holders, options, state.policy), is_unattended=options.yes
@@ -67,11 +74,13 @@ def run(options: Options) -> int:
     if options.json:
         print_json({"done": True, "handed_on": needed is None})
     elif needed is None:
-        screen.say(Severity.FACT, "The holders of the release key are those of the policy already.")
+        screen.say(Severity.FACT, "The release key already has the holders that the policy lists.")
     else:
-        screen.say(Severity.WAITING, f"You agreed. The key changes hands once {needed} of its holders have.")
+        screen.say(
+            Severity.WAITING, f"You agreed. The key will be reshared when {needed} holders have agreed."
+        )
         option = home_option(["--home", options.home]) if options.home else ""
-        screen.command("Your agent and all of theirs must run:", f"quorumseal agent run{option}")
+        screen.command("You and all new holders must keep an agent running:", f"quorumseal agent run{option}")
     return ExitCode.DONE
 
 
@@ -79,49 +88,49 @@ def _changed(holders: KeyShareHolders, options: Options, policy: Policy) -> KeyS
     names = options.holders or holders.names
     needed = holders.needed if options.threshold is None else options.threshold
     one_administrator = options.one_administrator or holders.one_administrator & names
-    check_wish(names, needed, one_administrator, policy)
+    check_holder_options(names, needed, one_administrator, policy)
     return replace(holders, names=names, needed=needed, one_administrator=one_administrator)
 
 
 def _agree(
     host: AgentHost, holders: KeyShareHolders, policies: list[Policy], screen: Screen, *, yes: bool
 ) -> int | None:
-    """Return how many holders must agree; None if the key has changed hands."""
-    kept, policy = StoredShares(host.directory), policies[-1]
-    made = kept.find_key()
-    if made is None or not is_in_use(made, policy):
-        reason = "This machine has no share of the release key"
-        raise UserFacingError("shares.none", reason, "A holder gets theirs while quorumseal agent run runs.")
-    if is_handed_on(made.plan, policy):
+    """Ask the user to agree to the reshare, and record the agreement.
+
+    Returns:
+        The number of holders who must agree, or None if the key has already been reshared.
+    """
+    storage, policy = StoredShares(host.directory), policies[-1]
+    record = storage.find_key()
+    if record is None or not is_in_use(record, policy):
+        reason = "This computer has no share of the release key"
+        raise UserFacingError(
+            "shares.none", reason, 'Run "quorumseal agent run" to receive your share, if any.'
+        )
+    if matches_policy(record.plan, policy):
         return None
-    departed, least = find_old_shares(policies, holders.key)
-    if len(departed) >= least:
-        reason = f"{all_of(departed)} left with shares of this key, and could sign together"
+    departed, old_threshold = find_old_shares(policies, holders.key)
+    if len(departed) >= old_threshold:
+        reason = f"Former holders ({all_of(departed)}) have enough old shares of this key to sign together"
         command = "quorumseal release-key create --help"
-        raise UserFacingError("shares.spent", reason, "Make a new key:", command=command)
-    if not kept.has_agreed(policy, made):
-        before, after = {*made.plan.holders}, {*list_holders(policy, holders.names)}
-        screen.say(Severity.WAITING, f"Hand the release key on? Then {holders_text(holders)}.")
-        screen.say(Severity.FACT, f"Leaving: {_agents_text(before - after)}", indent=GAP)
-        screen.say(Severity.FACT, f"Joining: {_agents_text(after - before)}", indent=GAP)
+        raise UserFacingError("shares.spent", reason, "Create a new key. For help, run:", command=command)
+    if not storage.has_agreed(policy, record):
+        before, after = {*record.plan.holders}, {*list_holders(policy, holders.names)}
+        screen.say(Severity.WAITING, f"Reshare the release key? Afterward, {holders_text(holders)}.")
+        screen.say(Severity.FACT, f"Departing holders: {_agents_text(before - after)}", indent=GAP)
+        screen.say(Severity.FACT, f"New holders: {_agents_text(after - before)}", indent=GAP)
         if after - before:
-            screen.say(Severity.UNKNOWN, "Whether these agents are really theirs: ask in a call", indent=GAP)
+            text = "Quorumseal cannot confirm who owns these agents. Call them and compare the fingerprints."
+            screen.say(Severity.UNKNOWN, text, indent=GAP)
         if departed:
-            text = f"Old shares stay with {all_of(departed)}; any {least} with old shares can sign together"
+            text = f"Old shares remain with {all_of(departed)}. Any {old_threshold} old shares are enough to sign."
             screen.say(Severity.WARNING, text, indent=GAP)
         confirm(yes=yes)
-        kept.agree(policy, made)
-    return made.plan.needed
+        storage.agree(policy, record)
+    return record.plan.needed
 
 
 def _agents_text(holders: Set[Participant]) -> str:
-    """An attacker may have a colleague's new agent."""
-    return (
-        all_of(
-            {
-                f"{participant.name} (agent {fingerprint(Key.of(participant.agent_key))})"
-                for participant in holders
-            }
-        )
-        or "nobody"
-    )
+    """List holders with their agent fingerprints, so that the user can detect an attacker's agent."""
+    labels = {f"{holder.name} (agent {fingerprint(Key.of(holder.agent_key))})" for holder in holders}
+    return all_of(labels) or "none"

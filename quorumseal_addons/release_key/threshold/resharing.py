@@ -24,13 +24,13 @@ def list_remaining(params: DkgParams, policy: Policy) -> tuple[Participant, ...]
     return tuple(participant for participant in params.holders if participant in listed)
 
 
-def is_in_use(made: ThresholdKey, policy: Policy) -> bool:
+def is_in_use(record: ThresholdKey, policy: Policy) -> bool:
     """Return whether the given key is the threshold key that ``policy`` specifies."""
     holders = require_settings(policy).holders
-    return holders is not None and holders.key == Key.of(made.public_key).id
+    return holders is not None and holders.key == Key.of(record.public_key).id
 
 
-def is_handed_on(params: DkgParams, policy: Policy) -> bool:
+def matches_policy(params: DkgParams, policy: Policy) -> bool:
     """Return whether the DKG parameters have exactly the holders and threshold that ``policy`` specifies."""
     holders = require_settings(policy).holders
     return (holders and (list_holders(policy, holders.names), holders.needed)) == (
@@ -39,27 +39,31 @@ def is_handed_on(params: DkgParams, policy: Policy) -> bool:
     )
 
 
-def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]) -> bool:
+def is_newer(record: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]) -> bool:
     """Return whether ``record`` matches the holders of a more recent policy than ``other`` does.
 
     ``policies`` is ordered from oldest to newest. The search stops at a policy that this version cannot read,
     because that policy might match either record.
     """
     for policy in takewhile(has_readable_settings, reversed(policies)):
-        if (fits := is_handed_on(made.plan, policy)) != is_handed_on(other.plan, policy):
+        if (fits := matches_policy(record.plan, policy)) != matches_policy(other.plan, policy):
             return fits
     return False
 
 
-def check_copy(made: ThresholdKey, policies: Sequence[Policy]) -> None:
+def check_key_record(record: ThresholdKey, policies: Sequence[Policy]) -> None:
     """Verify the record of a threshold key that another party sent.
 
     The record must be for the newest policy's key, list the holders of one of ``policies``, and have valid
     confirmations and contributions.
     """
     readable = filter(has_readable_settings, policies)
-    if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, policy) for policy in readable):
+    if not is_in_use(record, policies[-1]) or not any(
+        matches_policy(record.plan, policy) for policy in readable
+    ):
         raise ThresholdKeyError("the received shares do not belong to the policy's release key")
-    made.check_confirmations()
-    for contribution in made.dealings:
-        check_dealing(made.plan, contribution)  # Otherwise, holders could forge a record for any public key.
+    record.check_confirmations()
+    for contribution in record.dealings:
+        check_dealing(
+            record.plan, contribution
+        )  # Otherwise, holders could forge a record for any public key.

@@ -28,11 +28,11 @@ MAX_WARNINGS: Final = 20
 
 def serve(host: AgentHost, stop: threading.Event) -> None:
     """Start polling in a daemon thread, so that an open long poll does not prevent the agent from exiting."""
-    said = set[str]()
+    shown = set[str]()
 
     def warn(text: str) -> None:
-        if text not in said and len(said) < MAX_WARNINGS:
-            said.add(text)
+        if text not in shown and len(shown) < MAX_WARNINGS:
+            shown.add(text)
             Screen(sys.stderr).say(Severity.WARNING, text)
 
     threading.Thread(target=hold, args=(host, stop, warn), name=HOLDING, daemon=True).start()
@@ -46,14 +46,14 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
     pause = MIN_PAUSE_SECONDS
     while not stop.is_set():
         try:
-            holder, answer = KeyShareHolder(host, lambda: datetime.now(UTC)), None
+            holder, response = KeyShareHolder(host, lambda: datetime.now(UTC)), None
             while not stop.is_set():
-                question = host.call(
-                    HOLDING, write_message(holder.make_call(answer)), wait_seconds=WAIT_SECONDS
+                request = host.call(
+                    HOLDING, write_message(holder.make_call(response)), wait_seconds=WAIT_SECONDS
                 )
-                answer = answer_or_refuse(holder, question, warn) if question else None
+                response = answer_or_refuse(holder, request, warn) if request else None
                 pause = MIN_PAUSE_SECONDS
-                if answer is None:
+                if response is None:
                     stop.wait(pause)  # A coordinator that responds instantly must not cause a busy loop.
         except QuorumsealError as failure:
             # The agent's main loop already reports problems with the connection to the coordinator.
@@ -65,18 +65,18 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
         pause = min(2 * pause, MAX_PAUSE_SECONDS)
 
 
-def answer_or_refuse(holder: KeyShareHolder, question: bytes, warn: Callable[[str], None]) -> HolderResponse:
+def answer_or_refuse(holder: KeyShareHolder, request: bytes, warn: Callable[[str], None]) -> HolderResponse:
     """Return the holder's response to a request. If the holder refuses, warn and return an empty response."""
     try:
-        answer = holder.answer(question)
+        response = holder.answer(request)
     except QuorumsealError as error:
         warn(_explain(error))
         return HolderResponse()
-    if answer.agrees is False:
+    if response.agrees is False:
         warn("The policy changes the release key's holders. To agree, run: quorumseal release-key reshare")
-    if answer.wrong_dealers:
-        warn(f"Received an invalid release key share in the name of {', '.join(answer.wrong_dealers)}.")
-    return answer
+    if response.wrong_dealers:
+        warn(f"Received an invalid release key share in the name of {', '.join(response.wrong_dealers)}.")
+    return response
 
 
 def _explain(error: QuorumsealError) -> str:

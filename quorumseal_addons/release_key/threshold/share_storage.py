@@ -17,26 +17,28 @@ class StoredShares:
     """Stores the public record of a threshold key, and the holder's agreement to reshare that key."""
 
     def __init__(self, home: Path) -> None:
-        self._copy, self._agreement = home / "key-shares.json", home / "key-shares.agreed"
+        self._record_file, self._agreement_file = home / "key-shares.json", home / "key-shares.agreed"
 
     def find_key(self) -> ThresholdKey | None:
         return (
-            read_shared_key(read_bytes(str(self._copy), DEFAULT_MAX_BYTES)) if self._copy.exists() else None
+            read_shared_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
+            if self._record_file.exists()
+            else None
         )
 
-    def keep(self, made: ThresholdKey) -> None:
-        replace_file(str(self._copy), write_message(made))
+    def keep(self, record: ThresholdKey) -> None:
+        replace_file(str(self._record_file), write_message(record))
 
     def forget(self) -> None:
-        remove_file(str(self._copy))
+        remove_file(str(self._record_file))
 
     def has_agreed(self, policy: Policy, old: ThresholdKey) -> bool:
         """Return whether the holder has agreed to reshare the key ``old`` under exactly this policy."""
-        return self._agreement.exists() and self._agreement.read_bytes() == _agreement(policy, old)
+        return self._agreement_file.exists() and self._agreement_file.read_bytes() == _agreement(policy, old)
 
     def agree(self, policy: Policy, old: ThresholdKey) -> None:
         """Record that the holder agrees to reshare the key ``old`` to the holders that ``policy`` lists."""
-        replace_file(str(self._agreement), _agreement(policy, old))
+        replace_file(str(self._agreement_file), _agreement(policy, old))
 
 
 def _agreement(policy: Policy, old: ThresholdKey) -> bytes:

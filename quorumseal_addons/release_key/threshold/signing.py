@@ -16,7 +16,7 @@ from quorumseal_addons.release_key.threshold.long_polling import (
     HolderFailure,
     HolderPollQueue,
     PendingPoll,
-    missing,
+    holders_error,
 )
 from quorumseal_addons.release_key.threshold.protocol import (
     HolderRequest,
@@ -38,14 +38,14 @@ class ThresholdSigner:
 
     def __init__(
         self,
-        made: ThresholdKey,
+        record: ThresholdKey,
         holders: Sequence[Participant],
         needed: int,
-        room: HolderPollQueue,
+        polls: HolderPollQueue,
         request: str,
     ) -> None:
-        self._made, self._holders, self._needed = made, holders, needed
-        self._room, self._request = room, request
+        self._record, self._holders, self._needed = record, holders, needed
+        self._polls, self._request = polls, request
         self.faults: dict[Participant, HolderFailure] = {}
         """The holders who timed out, refused, or sent invalid data. They are skipped for this release."""
         self.honest = set[Participant]()
@@ -55,42 +55,42 @@ class ThresholdSigner:
 
     @property
     def public(self) -> PublicKey:
-        return self._made.public_key
+        return self._record.public_key
 
     def sign(self, message: bytes) -> bytes:
         """Return the signature of ``message``. Raise ``HoldersMissingError`` if too few holders take part."""
-        signature, shares = None, self._made.digest
+        signature, shares = None, self._record.digest
         while signature is None:
-            left = [holder for holder in self._holders if holder not in self.faults]
-            left.sort(key=lambda participant: self._delays[participant] // _MAX_DELAY_SECONDS)
-            seconds = SIGNERS_SECONDS if len(left) >= self._needed else 0
-            taken = self._room.take(left, self._needed, seconds=seconds, shares=shares)
+            remaining = [holder for holder in self._holders if holder not in self.faults]
+            remaining.sort(key=lambda participant: self._delays[participant] // _MAX_DELAY_SECONDS)
+            seconds = SIGNERS_SECONDS if len(remaining) >= self._needed else 0
+            taken = self._polls.take(remaining, self._needed, seconds=seconds, shares=shares)
             if not taken:
-                present = self._room.list_present()
-                away = {holder: HolderFailure.AWAY for holder in left if present.get(holder) != shares}
-                raise missing(self.faults | away)
+                present = self._polls.list_present()
+                away = {holder: HolderFailure.AWAY for holder in remaining if present.get(holder) != shares}
+                raise holders_error(self.faults | away)
             signature = self._try_to_sign(message, taken)
         return signature
 
     def _try_to_sign(self, message: bytes, taken: Mapping[Participant, PendingPoll]) -> bytes | None:
         """Run one signing round. If the round fails, record the responsible holders and return None."""
-        numbers = {participant: self._made.plan.number_of(participant.name) for participant in taken}
+        numbers = {participant: self._record.plan.number_of(participant.name) for participant in taken}
         commitments = {numbers[participant]: call.commitment for participant, call in taken.items()}
         signing = SigningRound(self.public.raw, message, commitments)
-        question = PartialSignRequest(
-            shares=self._made.digest,
+        request = PartialSignRequest(
+            shares=self._record.digest,
             request=self._request,
             message=digest_of(message),
             signers=tuple(
                 NonceCommitment(number=number, commitment=points) for number, points in commitments.items()
             ),
         )
-        began, answers = time.monotonic(), self._room.ask(taken, HolderRequest(sign=question))
-        parts = {participant: answer.part for participant, answer in answers.items() if answer.part}
+        started, responses = time.monotonic(), self._polls.ask(taken, HolderRequest(sign=request))
+        parts = {participant: answer.part for participant, answer in responses.items() if answer.part}
         if len(parts) == len(taken):
-            self._delays[[*answers][-1]] += time.monotonic() - began
+            self._delays[[*responses][-1]] += time.monotonic() - started
             with suppress(QuorumsealError):  # Verifying the sum is much faster than verifying every share.
-                signature = signing.join_parts(
+                signature = signing.aggregate(
                     {numbers[participant]: part for participant, part in parts.items()}
                 )
                 self.public.verify(signature, message)
@@ -98,10 +98,12 @@ class ThresholdSigner:
                 return signature
         for holder in taken:
             if holder not in parts:
-                self.faults[holder] = HolderFailure.REFUSED if holder in answers else HolderFailure.SILENT
+                self.faults[holder] = HolderFailure.REFUSED if holder in responses else HolderFailure.SILENT
                 continue
             try:
-                signing.check_part(numbers[holder], parts[holder], self._made.public_share(holder.name))
+                signing.check_signature_share(
+                    numbers[holder], parts[holder], self._record.public_share(holder.name)
+                )
             except QuorumsealError:
                 self.faults[holder] = HolderFailure.LIED
         return None

@@ -60,11 +60,11 @@ def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
     signing = SigningRound(
         made.public_key.raw, b"m", {number: each.commitment for number, each in nonces.items()}
     )
-    parts = {number: signing.make_part(number, share, nonces[number]) for number, share in shares.items()}
+    parts = {number: signing.sign_share(number, share, nonces[number]) for number, share in shares.items()}
     for name in names:
         number = made.plan.number_of(name)
-        signing.check_part(number, parts[number], made.public_share(name))
-    return signing.join_parts(parts)
+        signing.check_signature_share(number, parts[number], made.public_share(name))
+    return signing.aggregate(parts)
 
 
 def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:

@@ -50,10 +50,10 @@ def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
     for number, expected in holders.items():
         assert signing.binding_factor_input(number).hex() == expected["binding_factor_input"]
         assert signing.binding_factor(number).hex() == expected["binding_factor"]
-        parts[number] = signing.make_part(number, shares[number], nonces[number])
+        parts[number] = signing.sign_share(number, shares[number], nonces[number])
         assert parts[number].hex() == expected["part"]
-        signing.check_part(number, parts[number], multiply_base(shares[number]))
-    assert signing.join_parts(parts).hex() == VECTOR["signature"]
+        signing.check_signature_share(number, parts[number], multiply_base(shares[number]))
+    assert signing.aggregate(parts).hex() == VECTOR["signature"]
 
 
 def check_random_ceremony(random: Random) -> None:
@@ -71,8 +71,8 @@ def check_random_ceremony(random: Random) -> None:
             for number, each in nonces.items()
         }
         signing = SigningRound(key, message, {number: each.commitment for number, each in nonces.items()})
-        parts = {number: signing.make_part(number, shares[number], nonces[number]) for number in chosen}
-        signature = signing.join_parts(parts)
+        parts = {number: signing.sign_share(number, shares[number], nonces[number]) for number in chosen}
+        signature = signing.aggregate(parts)
         numbers = {number: reference_frost.number(shares[number]) for number in chosen}
         others, theirs = reference_frost.sign(key, message, numbers, secrets)
         assert signature == theirs
@@ -100,24 +100,24 @@ def test_a_wrong_part_is_known_by_its_holder() -> None:
     signing = SigningRound(
         multiply_base(coefficients[0]), b"m", {number: each.commitment for number, each in nonces.items()}
     )
-    part = signing.make_part(1, shares[1], nonces[1])
-    signing.check_part(1, part, multiply_base(shares[1]))
-    for wrong in (signing.make_part(2, shares[2], nonces[2]), bytes(32), b"\xff" * 32, part[:31]):
+    part = signing.sign_share(1, shares[1], nonces[1])
+    signing.check_signature_share(1, part, multiply_base(shares[1]))
+    for wrong in (signing.sign_share(2, shares[2], nonces[2]), bytes(32), b"\xff" * 32, part[:31]):
         with pytest.raises(QuorumsealError):
-            signing.check_part(1, wrong, multiply_base(shares[1]))
+            signing.check_signature_share(1, wrong, multiply_base(shares[1]))
     with pytest.raises(QuorumsealError):
-        signing.join_parts({1: part, 2: b"\xff" * 32})
+        signing.aggregate({1: part, 2: b"\xff" * 32})
     with pytest.raises(QuorumsealError):  # dealers who work together can make a share zero
-        signing.check_part(1, part, bytes([1]) + bytes(31))
+        signing.check_signature_share(1, part, bytes([1]) + bytes(31))
 
 
 def test_nonces_are_spent_once_whatever_becomes_of_the_part() -> None:
     share = reduce_scalar(bytes(range(64)))
     nonces, others = Nonces(share, Random(5).randbytes), Nonces(share, Random(6).randbytes)
     with pytest.raises(QuorumsealError, match="other nonces"):
-        SigningRound(multiply_base(share), b"m", {1: others.commitment}).make_part(1, share, nonces)
+        SigningRound(multiply_base(share), b"m", {1: others.commitment}).sign_share(1, share, nonces)
     with pytest.raises(QuorumsealError, match="used before"):
-        SigningRound(multiply_base(share), b"m", {1: nonces.commitment}).make_part(1, share, nonces)
+        SigningRound(multiply_base(share), b"m", {1: nonces.commitment}).sign_share(1, share, nonces)
 
 
 def test_what_is_no_point_has_no_sum() -> None:
@@ -130,4 +130,4 @@ def test_points_of_small_order_and_other_spellings_are_refused() -> None:
     good = Nonces(share, Random(7).randbytes).commitment
     for wrong in (bytes([1]) + bytes(31), bytes(32), b"\xff" * 32, b"\xee" + b"\xff" * 30 + b"\x7f", b""):
         with pytest.raises(QuorumsealError):
-            SigningRound(multiply_base(share), b"m", {1: wrong + good[32:]}).join_parts({1: share})
+            SigningRound(multiply_base(share), b"m", {1: wrong + good[32:]}).aggregate({1: share})

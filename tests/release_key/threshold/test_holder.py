@@ -20,7 +20,7 @@ from quorumseal_addons.release_key.threshold.protocol import (
     PartialSignRequest,
     StoredThresholdKey,
 )
-from quorumseal_addons.release_key.threshold.resharing import check_copy, is_newer
+from quorumseal_addons.release_key.threshold.resharing import check_key_record, is_newer
 from quorumseal_addons.release_key.threshold.service import answer_or_refuse
 from tests.harness.agents import branch_of
 from tests.harness.documents import HOUR, MINUTE
@@ -105,7 +105,7 @@ def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_sh
 ) -> None:
     current = site.org.state.policy
     policies = [replace(current, notes={"future_setting": True}), current]
-    check_copy(MADE, policies)
+    check_key_record(MADE, policies)
     assert not is_newer(MADE, MADE, policies)
 
 

@@ -136,7 +136,7 @@ def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """dan agrees and deals nothing; that must not stop it."""
-    monkeypatch.setattr(key_manager, "ASK_AGAIN_SECONDS", 0)
+    monkeypatch.setattr(key_manager, "RETRY_SECONDS", 0)
     asked = site.org.release()
     site.name_holders("alice bob carol rita")
     site.run(f"{HOLDERS} rita", {"dan": lambda answer: replace(answer, dealing=None)})
