@@ -47,7 +47,7 @@ target=${{1-}} directory=${{2-}} pattern='{said}' digest=- others='^$' path="" n
 case $#:$target in
 1:*@sha256:*[!0-9a-f]* | 1:*@sha256:) set -- ;;
 1:*@sha256:*)
-    # Require a "uri", so that an approved file with the bytes of an image manifest is not accepted as an image.
+    # Require a "uri", so that an approved file with a manifest's bytes is not accepted as an image.
     pattern="$pattern.*\"sha256\":\"${{target##*:}}\"}},\"name\":\"[^\"]*\",\"uri\":\"oci://"
     ;;
 2:*/ | 2:) set -- ;;
@@ -88,7 +88,7 @@ check_signer() {{ # Adds the signer $1 to $signers if the key on standard input 
     else
         run_cosign verify-attestation --type {image_type} || return 0
     fi
-    # If the JSON has extra or duplicate fields, cosign may have verified a different payload than is read here.
+    # If the JSON has extra or duplicate fields, cosign may have verified a payload other than this one.
     error="the signature of $1 has an unexpected format"
     ! grep -qv '^{envelope}$' "$work/output" || return 0
     error="$1 signed this artifact under another name, or for another organization, product, or purpose"
@@ -97,7 +97,7 @@ check_signer() {{ # Adds the signer $1 to $signers if the key on standard input 
         # Reject an ambiguous name. Otherwise, a mirror could serve the approved mac/widget as widget.
         case $text in *'"sha256":"-"}},"name":"'"${{target#./}}"'"}}'*) end=$path ;; *) end=$name ;; esac
         ! printf '%s\n' "$text" | grep -q "$others$end\"}}" || {{
-            error="$1 signed several files with this name: use the full path, or quorumseal verify" && continue
+            error="$1 signed several files with this name: use the full path or quorumseal verify" && continue
         }}
         ceremony=$(printf '%s\n' "$text" | sed 's/.*"request":"sha256:\([0-9a-f]*\)".*/\1/')
         [ -z "$ceremony" ] || signers="$signers$ceremony/$1 "

@@ -10,7 +10,7 @@ from quorumseal_addons.exports.requirements import SignatureRequirement
 
 PODMAN_REMARKS: Final = (
     "This policy rejects all other images. Add any other repositories that you trust.",
-    "Add this to a file in /etc/containers/registries.d: docker: {REGISTRY: {use-sigstore-attachments: true}}",
+    "Add to a file in /etc/containers/registries.d: docker: {REGISTRY: {use-sigstore-attachments: true}}",
 )
 
 

@@ -56,7 +56,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("tool", choices=["cosign", "kyverno", *_RELEASE_KEY_TOOLS], metavar="TOOL", help="%(choices)s")
     add("product", type=read_name, metavar="PRODUCT", help="the product whose releases are verified")
     add("images", nargs="*", metavar="REPOSITORY", help="the product's image repositories (not for cosign)")
-    # Standard output is not supported: after an error, a redirect would leave an empty script, which succeeds.
+    # Standard output is not supported: an error would leave an empty script, which accepts everything.
     add("--to", required=True, metavar="FILE", help="the output file, which is replaced only on success")
     add("--release-key", action="store_true", help="require the release key (implied for openshift, podman)")
     add("--any-tag", action="store_true", help="accept any tag, such as latest (openshift and podman only)")

@@ -207,7 +207,7 @@ class Repository:
         location, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
         for _ in range(_MAX_PAGES):
             response = self._call("GET", location, max_bytes=MAX_LIST_BYTES)
-            # Other errors must not be mistaken for a missing API, or a withdrawal would leave approvals behind.
+            # If another error were mistaken for a missing API, a withdrawal would leave approvals behind.
             if response.status not in _UNSUPPORTED_STATUSES:
                 self._check_status(response, _OK)
             if response.status != _OK or not response.headers.get("content-type", "").startswith(INDEX):

@@ -32,7 +32,7 @@ def judge_image(address: str, trust_context: TrustContext, options: VerifyOption
     """Verify that the image reference ``address`` belongs to an approved release.
 
     Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
-    separately, and the first bundle that passes is used. If ``options.bundle`` is set, only that file is used.
+    separately, and the first bundle that passes is used. ``options.bundle`` replaces the attachments.
     """
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)

@@ -32,7 +32,7 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     """Raise an error unless the newest policy assigns the product to ``key`` and would approve the release.
 
     The caller must already have verified that the release is valid. The approvals are counted again under the
-    newest policy, because a malicious coordinator could backdate approvals from signers who have been removed.
+    newest policy, because a malicious coordinator could backdate approvals from signers who were removed.
     Break-glass releases and demo releases are never signed.
     """
     request = ceremony.request

@@ -41,7 +41,7 @@ def start(
         ("verify x", 2, "add --trust"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
         ("verify x --trust t --trust=u", 2, "--trust is given twice"),
-        ("release-key create --product a --product b", 2, "must know whose releases it signs"),
+        ("release-key create --product a --product b", 2, "No trust file was specified"),
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``export approvals``."""
+"""Tests for ``quorumseal export approvals``."""
 
 import shutil
 import subprocess
@@ -29,7 +29,10 @@ KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
 def people(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Iterator[CliOrg]:
-    signers = (signer(KEYS[each.name], *each.roles) if each.name in KEYS else each for each in POLICY.signers)
+    signers = (
+        signer(KEYS[member.name], *member.roles) if member.name in KEYS else member
+        for member in POLICY.signers
+    )
     with open_laptops(tmp_path, signers=tuple(signers)) as laptops:
         yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``export policy``: other tools demand the same quorum, though they only count keys."""
+"""Tests that ``export policy`` makes other tools require the same quorum, although they only count keys."""
 
 import json
 from itertools import combinations
@@ -23,12 +23,15 @@ from tests.harness.in_memory_org import POLICY
 from tests.harness.keys import key
 
 IMAGE, ORIGIN = "registry.acme.example/widget", "origin.acme.example/widget"
-PLAIN = tuple(signer("bob", "engineering") if each.name == "bob" else each for each in POLICY.signers)
+PLAIN = tuple(signer("bob", "engineering") if member.name == "bob" else member for member in POLICY.signers)
 KEYED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 
 def demand(blocked: str = "", *, by_release_key: bool = False, **changes: Any) -> SignatureRequirement:
-    policy, ids = replace(POLICY, **{"signers": PLAIN, **changes}), {key(each).id for each in blocked.split()}
+    policy, ids = (
+        replace(POLICY, **{"signers": PLAIN, **changes}),
+        {key(label).id for label in blocked.split()},
+    )
     return build_requirement("acme", policy, "widget", ids, by_release_key=by_release_key)
 
 
@@ -40,7 +43,7 @@ def test_the_groups_are_filled_exactly_where_the_quorum_is() -> None:
     assert [group.roles for group in groups][4:] == [
         "x and y together",
         "z and y together",
-        "x, z and y together",
+        "x, z, and y together",
     ]
     for approving in (
         set(combination) for size in range(len(roles) + 1) for combination in combinations(roles, size)
@@ -56,7 +59,7 @@ def test_neither_a_blocked_key_nor_a_machine_that_may_ask_is_counted() -> None:
 
 
 def test_policies_that_other_tools_would_miscount_are_not_exported() -> None:
-    with refuses("export.not_countable", match="cannot count bob"):
+    with refuses("export.not_countable", match="passkeys of bob"):
         demand(signers=POLICY.signers)
     with refuses("export.unreachable"):
         demand("alice bob")
@@ -67,7 +70,7 @@ def test_policies_that_other_tools_would_miscount_are_not_exported() -> None:
 
 
 def test_kyverno_counts_people_once_for_this_image_organization_and_product() -> None:
-    """``scripts/measure tools`` shows what it makes of it."""
+    """``scripts/measure tools`` runs the generated policy in the real Kyverno."""
     text = write_kyverno_policy(demand(), [IMAGE, "acme/widget"])
     for part in (
         "['alice', 'bob', 'carol', 'dan', 'dan/1'].filter(key,",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the exported script refuses by itself: to its cosign, every signature is good."""
+"""Tests the checks of the exported script itself, with a fake cosign that accepts every signature."""
 
 import json
 import os
@@ -34,7 +34,7 @@ IMAGE, PUSHED = replace(FILE, uri="oci://r.example/widget:1.0"), f"r.example/wid
 
 
 class Shell:
-    """A directory with approvals, as they are published and as cosign repeats them."""
+    """A directory with approvals, both as published files and as the output of the fake cosign."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -54,7 +54,7 @@ class Shell:
             (self.directory / f"{name}.pub.said").write_text(f"{envelope}\n")
 
     def accepts(self, what: str, data: bytes | None = None, script: str = SCRIPT) -> bool:
-        """With data, it is a file."""
+        """Return whether the script accepts an image, or a file if ``data`` is given."""
         (self.directory / "approved.sh").write_text(script)
         if data is not None:
             (self.directory / what).parent.mkdir(exist_ok=True)
@@ -88,7 +88,7 @@ def test_approvals_by_the_same_keys_for_another_organization_or_product_let_noth
 
 @pytest.mark.parametrize("form", ['{{"said":\n{own}\n,{rest}\n', "{open},{rest}"])
 def test_a_second_text_that_cosign_does_not_verify_lets_nothing_in(shell: Shell, form: str) -> None:
-    """cosign reads the last of two payloads."""
+    """If an envelope has two payloads, cosign verifies the last payload."""
     shell.approve(IMAGE)
     forged = {file: file.read_text() for file in shell.directory.glob("*.said")}
     shell.approve(IMAGE, organisation="umbrella")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A registry, and the people of ``tests.harness.in_memory_org``."""
+"""Fixtures for a fake registry and for the signers of ``tests.harness.in_memory_org``."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,7 +24,7 @@ def registry() -> Iterator[FakeRegistry]:
 def people(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Iterator[CliOrg]:
-    """Their agents read registries in this process; one test starts the real child."""
+    """Yield signers whose agents read registries in this process instead of in a child process."""
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with open_laptops(tmp_path) as laptops:
         yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)

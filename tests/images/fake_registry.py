@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A registry in this process: honest, until a test puts another answer in the place of its own."""
+"""An in-process registry that behaves correctly unless a test overrides one of its responses."""
 
 import json
 import re
@@ -21,7 +21,7 @@ _CHUNK = bytes(1 << 16)
 
 
 class Reply(Frozen, kw_only=False):
-    """What it answers."""
+    """An HTTP response of the fake registry."""
 
     status: int = 200
     body: bytes = b""
@@ -32,23 +32,23 @@ class Reply(Frozen, kw_only=False):
 
 @dataclass
 class FakeRegistry:
-    """What it holds, what it was asked, and what it says in place of the truth."""
+    """The registry's content, the requests that it received, and the responses that tests override."""
 
     host: str
     lists_referrers: bool = True
     deletes: bool = True
     wants: str = ""
-    """The Authorization without which it answers nothing."""
+    """The ``Authorization`` header that the registry requires, if any."""
     challenge: str = ""
     manifests: dict[tuple[str, str], FetchedManifest] = field(default_factory=dict)
     blobs: dict[str, bytes] = field(default_factory=dict)
     lies: dict[str, Reply] = field(default_factory=dict)
-    """By ``GET /v2/widget/manifests/1.0``."""
+    """The overridden responses, by request line, such as ``GET /v2/widget/manifests/1.0``."""
     heard: list[tuple[str, str]] = field(default_factory=list)
-    """Each request with its Authorization."""
+    """Every received request, with its ``Authorization`` header."""
 
     def repository(self, name: str = "widget", *, push: bool = True, seconds: float = 10) -> Repository:
-        """Return one of its repositories, as the product talks to it."""
+        """Return the product's client for one of this registry's repositories."""
         reference = read_reference(f"{self.host}/{name}")
         return Repository(reference, allowlist=None, push=push, login=lambda _: None, seconds=seconds)
 
@@ -95,15 +95,15 @@ class FakeRegistry:
         found = {
             manifest.digest: manifest for (place, _), manifest in [*self.manifests.items()] if place == name
         }
-        said = {each: json.loads(document.data) for each, document in found.items()}
+        said = {referrer: json.loads(document.data) for referrer, document in found.items()}
         return [
             {
-                "mediaType": found[each].media_type,
-                "digest": each,
-                "size": len(found[each].data),
+                "mediaType": found[referrer].media_type,
+                "digest": referrer,
+                "size": len(found[referrer].data),
                 "artifactType": manifest.get("artifactType"),
             }
-            for each, manifest in said.items()
+            for referrer, manifest in said.items()
             if manifest.get("subject", {}).get("digest") == digest
             and (not kinds or manifest.get("artifactType") in kinds)
         ]
@@ -111,7 +111,7 @@ class FakeRegistry:
 
 @contextmanager
 def small_registry() -> Iterator[FakeRegistry]:
-    """Serve one on loopback."""
+    """Serve a fake registry on the loopback interface."""
 
     class Handler(QuietHandler):
         def do_GET(self) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator in this process that publishes images, and a consumer of them."""
+"""An in-process coordinator that publishes images, and a consumer who verifies the images."""
 
 import threading
 from pathlib import Path
@@ -21,7 +21,7 @@ from tests.images.small_image import small_image
 
 
 class ImageHarness:
-    """Its directory has the consumer's trust file."""
+    """Releases images to a fake registry. The harness's directory contains the consumer's trust file."""
 
     def __init__(self, served: GrpcOrg, registry: FakeRegistry, directory: Path) -> None:
         self.served, self.registry, self.directory = served, registry, directory
@@ -54,7 +54,7 @@ class ImageHarness:
         return asked
 
     def work(self) -> list[str]:
-        """Deliver as a coordinator that has just started, and return its troubles."""
+        """Run the exporters as a newly started coordinator would, and return the reported failures."""
         for outlet in RegistryExporter(self.host, [self.prefix]).exporters():
             outlet.work(threading.Event())
         return [error.reason for error in self.publisher.obstacles()]

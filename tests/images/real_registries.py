@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""olareg on loopback: a real registry that lists referrers, which crane's does not."""
+"""Runs olareg, a real registry that supports the referrers API, which crane's registry does not."""
 
 import socket
 import subprocess
@@ -15,7 +15,7 @@ _PATIENCE = 120
 
 @contextmanager
 def real_registry(directory: Path) -> Iterator[str]:
-    """Serve an empty one until the end, and say where.  Its log goes into the directory."""
+    """Serve an empty registry, and yield its address. The registry writes its log to the directory."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     host = f"127.0.0.1:{port}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An image of a few hundred bytes, for as many platforms as a test wants, and with whatever it says."""
+"""Builds tiny test images with any platforms and any manifest or configuration fields."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -18,7 +18,7 @@ PLATFORMS = ("linux/amd64", "linux/arm64")
 
 
 class SmallImage(Frozen):
-    """All that a registry holds of it."""
+    """The index, manifests, and blobs of a test image."""
 
     blobs: tuple[bytes, ...]
     manifests: tuple[FetchedManifest, ...]
@@ -26,11 +26,11 @@ class SmallImage(Frozen):
 
     @property
     def digest(self) -> str:
-        """What it is known by."""
+        """The digest that identifies the image."""
         return self.index.digest
 
     def push(self, repository: Repository, tag: str) -> None:
-        """Put it where a test wants it, as the product puts things there."""
+        """Upload the image with the product's registry client."""
         for blob in self.blobs:
             repository.push_blob(blob)
         for manifest in self.manifests:
@@ -38,7 +38,7 @@ class SmallImage(Frozen):
         repository.push_manifest(tag, self.index)
 
     def place(self, registry: FakeRegistry, tag: str) -> None:
-        """Put it into a small registry without a call."""
+        """Insert the image directly into a fake registry, without any HTTP request."""
         registry.blobs |= {digest_of(blob): blob for blob in self.blobs}
         registry.manifests |= {
             ("widget", manifest.digest): manifest for manifest in (*self.manifests, self.index)
@@ -46,7 +46,7 @@ class SmallImage(Frozen):
         registry.manifests["widget", tag] = self.index
 
     def write_layout(self, directory: Path) -> Path:
-        """Write it as a directory that other tools push."""
+        """Write the image to a directory from which other tools can push it."""
         (directory / "blobs/sha256").mkdir(parents=True)
         documents = [document.data for document in (*self.manifests, self.index)]
         for data in (*self.blobs, *documents):
@@ -66,7 +66,7 @@ def small_image(
     manifest: Mapping[str, Any] | None = None,
     index: Mapping[str, Any] | None = None,
 ) -> SmallImage:
-    """Make one; the mappings are said in place of, or besides, what it would say.
+    """Build an image. The mappings add or override fields of the generated documents.
 
     Without ``layers``, its only one holds no files.
     """

@@ -59,7 +59,8 @@ def test_a_requester_who_also_approves_inspects_the_image_that_they_typed(
     _allow(people, "alice")
     people.run(
         "alice",
-        f"request widget@1.0 --image {registry.host}/widget:1.0 --yes --accept-warnings autostart --reason New.",
+        f"request widget@1.0 --image {registry.host}/widget:1.0 --yes --accept-warnings autostart "
+        "--reason New.",
     )
     assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" in dict(registry.heard)
 

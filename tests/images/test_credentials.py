@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who one is at a registry, as docker, podman and oras have written it down."""
+"""Tests for reading the registry credentials that docker, podman, and oras store."""
 
 import json
 from base64 import b64encode
@@ -65,7 +65,7 @@ def test_a_credential_helper_is_asked(
 
 def test_a_helper_that_does_not_answer_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     environment = _write(tmp_path, credsStore="test")
-    with refuses("image.login", match="docker-credential-test does not say who you are"):
+    with refuses("image.login", match="docker-credential-test did not return credentials"):
         find_credentials(HOST, environment=environment)
     for said in ("echo nonsense", "echo '{}'", "echo '[]'"):
         _helper(tmp_path, monkeypatch, said)
@@ -85,5 +85,5 @@ def _helper(directory: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None
     [{"credsStore": "../../bin/sh"}, {"auths": {HOST: 1}}, {"auths": {HOST: {"auth": "not base64"}}}],
 )
 def test_a_file_that_is_none_is_refused(tmp_path: Path, config: dict[str, object]) -> None:
-    with refuses("image.login", match="no file of logins"):
+    with refuses("image.login", match="is unreadable or malformed"):
         find_credentials(HOST, environment=_write(tmp_path, **config))

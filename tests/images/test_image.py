@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an image is, and which images no signer can approve."""
+"""Tests for reading images, including malformed images that no signer can approve."""
 
 from typing import Any
 
@@ -62,13 +62,13 @@ def test_attestations_of_builders_are_no_platforms(registry: FakeRegistry) -> No
 
 
 def test_platforms_that_differ_at_the_end_of_their_names_are_two(registry: FakeRegistry) -> None:
-    """Old builders say the variant in the index alone; Windows is known by its version."""
+    """Old builders put the variant only in the index, and Windows images differ by OS version."""
     arm, windows = small_image(platforms=["linux/arm"]), small_image(platforms=["windows/amd64"])
     listed = []
     for made, name, last in ((arm, "variant", ("v6", "v7")), (windows, "os.version", ("10.0.1", "10.0.2"))):
         made.place(registry, "part")
         (entry,) = made.index.read()["manifests"]
-        listed += [{**entry, "platform": {**entry["platform"], name: each}} for each in last]
+        listed += [{**entry, "platform": {**entry["platform"], name: value}} for value in last]
     small_image(index={"manifests": listed}).place(registry, "1.0")
     assert [platform.name for platform in inspect_image(registry.repository(), "1.0").platforms] == [
         "linux/arm/v6",
@@ -88,16 +88,16 @@ def test_the_changes_of_an_image_are_described(registry: FakeRegistry) -> None:
     old, new = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
     assert list(describe_image(new, old)) == [
         (
-            "linux/amd64: 39 bytes in 1 layer, made 2026-12-01",
+            "linux/amd64: 39 bytes in 1 layer, created 2026-12-01",
             [
                 "new layers: 1 of 1, 39 bytes",
-                "layers gone: 1 of 1",
+                "removed layers: 1 of 1",
                 "Cmd: none (was widget serve)",
                 "User: 0 (was 1000)",
                 "label version: none (was 1.0)",
             ],
         ),
-        ("no longer for linux/arm64", []),
+        ("no longer available for linux/arm64", []),
     ]
     assert "User: 0" in _said(new, None)
 
@@ -131,12 +131,12 @@ def test_layers_in_another_order_are_another_image(registry: FakeRegistry) -> No
         manifest = {"layers": listed}
         small_image(platforms=["linux/amd64"], layers=[b"1", b"2"], manifest=manifest).place(registry, tag)
     before, now = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
-    assert any("another order" in line for line in _said(now, before))
-    assert not any("another order" in line for line in _said(now, now))
+    assert any("different order" in line for line in _said(now, before))
+    assert not any("different order" in line for line in _said(now, now))
 
 
 def test_fields_that_only_go_programs_would_read_are_refused(registry: FakeRegistry) -> None:
-    """``crane`` and whatever runs images take the last of two digests; a reviewer was shown the first."""
+    """``crane`` and container runtimes use the last of two digests, but a reviewer was shown the first."""
     good, evil = (small_image(version, platforms=["linux/amd64"]) for version in ("1.0", "evil"))
     for made in (good, evil):
         made.place(registry, "pushed")
@@ -212,7 +212,7 @@ def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: FakeRe
 
 
 def test_an_index_inside_an_index_is_refused_whatever_it_is_called(registry: FakeRegistry) -> None:
-    """Nothing can hold its own digest: a registry that says so lies, and one of these holds another."""
+    """An index cannot contain its own digest, so a registry that serves such an index is lying."""
     inner = small_image()
     inner.place(registry, "inner")
     for media_type in (INDEX, MANIFEST):

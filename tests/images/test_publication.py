@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What vouches for an image lies beside it while its release stands."""
+"""Tests that bundles, approvals, and signatures stay attached to an image only while its release is valid."""
 
 import json
 from base64 import b64encode
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 
 def attached(site: ImageHarness, asked: Request) -> tuple[int, ...]:
-    """Count our bundles, Sigstore's, and the layers under cosign's two tags."""
+    """Count the Quorumseal bundles, the Sigstore bundles, and the layers under cosign's two tags."""
     repository, digest = site.registry.repository(), digest_text(asked.artifacts[0])
     tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
     kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
@@ -75,7 +75,7 @@ def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals
         site.registry.lies[f"GET /v2/widget/referrers/{digest_text(asked.artifacts[0])}"] = Reply(status)
         assert site.work()
     site.registry.lies, site.registry.deletes = {}, False
-    assert "does not delete" in site.work()[0]
+    assert "did not delete" in site.work()[0]
     assert attached(site, asked) == (1, 2, 0, 0)
     site.registry.deletes = True
     assert (site.work(), attached(site, asked)) == ([], (0, 0, 0, 0))
@@ -94,7 +94,7 @@ def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(sit
 def test_what_was_made_for_an_earlier_release_of_a_version_is_not_handed_out_with_the_next(
     site: ImageHarness,
 ) -> None:
-    """Else the signatures of a revoked image would be attached again, and never withdrawn."""
+    """Otherwise, the signatures of a revoked image would be attached again and never withdrawn."""
     asked = site.commit("1.0", site.push("1.0"))
     sign(site, asked, "release")
     for request, count in ((digest_of(b"the revoked one"), 0), (asked.digest, 1)):
@@ -116,7 +116,7 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
     list_keys(ReleaseKey(key=key("release"), products=frozenset({"widget"})))
     asked = site.commit("1.0", site.push("1.0"))
     sign(site, asked, "dropped")
-    assert "has not signed it yet" in site.work()[0]
+    assert "has not signed this release yet" in site.work()[0]
     assert attached(site, asked) == (1, 2, 2, 0)
     sign(site, asked, "release")
     assert (site.work(), attached(site, asked)) == ([], (1, 3, 2, 1))
@@ -125,5 +125,7 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
 
 
 def test_a_registry_that_is_written_as_a_url_is_quoted_as_it_was_written() -> None:
-    with pytest.raises(UserFacingError, match=r"'https://r\.example' under \[images\] names no registry"):
+    with pytest.raises(
+        UserFacingError, match=r"'https://r\.example' under \[images\] is not a valid registry"
+    ):
         RegistryExporter(Mock(), ["https://r.example"])

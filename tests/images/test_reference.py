@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What people write after ``docker pull``."""
+"""Tests for parsing image references in the form that ``docker pull`` accepts."""
 
 import pytest
 

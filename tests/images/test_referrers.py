@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is kept beside an image, in registries with and without a list of that."""
+"""Tests for image attachments, in registries with and without the referrers API."""
 
 import json
 from collections.abc import Iterator
@@ -63,7 +63,7 @@ def test_a_signature_leaves_those_that_others_made(registry: FakeRegistry) -> No
         add_signature(registry.repository(), IMAGE, KIND, payload, {"signature": signature})
     manifest = registry.repository().fetch_manifest(f"{TAG}.sig").read()
     config = json.loads(registry.repository().fetch_blob(manifest["config"]["digest"]))
-    kept = [(each["digest"], each["annotations"]["signature"]) for each in manifest["layers"]]
+    kept = [(layer["digest"], layer["annotations"]["signature"]) for layer in manifest["layers"]]
     assert kept == [(digest_of(payload), signature) for payload, signature in made]
     assert config["rootfs"]["diff_ids"] == [digest for digest, _ in kept]
 
@@ -82,7 +82,7 @@ def test_only_what_has_the_annotations_is_removed(registry: FakeRegistry) -> Non
 
 
 def test_nothing_malformed_keeps_an_attachment_from_being_removed(registry: FakeRegistry) -> None:
-    """Other tools may read a list that we refuse, and would still find it there."""
+    """Other tools may accept a list that Quorumseal rejects, and would still find the attachment in it."""
     repository = registry.repository()
     push_attachment(repository, IMAGE, KIND, b"one", annotations={"of": "one"})
     if registry.lists_referrers:
@@ -111,7 +111,7 @@ def test_a_registry_that_forgets_is_found_out(registry: FakeRegistry) -> None:
 
 
 def _attached_one(registry: FakeRegistry) -> str:
-    """Attach something good, and return the digest of its manifest."""
+    """Add a valid attachment, and return the digest of its manifest."""
     push_attachment(registry.repository(), IMAGE, KIND, b"one")
     kept = {manifest.digest: json.loads(manifest.data) for manifest in registry.manifests.values()}
     return next(digest for digest, said in kept.items() if said.get("artifactType") == KIND)
@@ -122,7 +122,7 @@ def test_of_too_many_attachments_the_first_are_read_and_the_others_counted(
 ) -> None:
     monkeypatch.setattr(referrers, "MAX_ATTACHMENTS", 5)
     good = _attached_one(registry)
-    entries = [{"digest": each, "artifactType": KIND} for each in [good, *[IMAGE] * 1000]]
+    entries = [{"digest": digest, "artifactType": KIND} for digest in [good, *[IMAGE] * 1000]]
     place = LIST if registry.lists_referrers else f"GET /v2/widget/manifests/{TAG}"
     registry.lies[place] = Reply(
         body=json.dumps({"manifests": entries}).encode(), headers={"Content-Type": INDEX}
@@ -136,7 +136,7 @@ def test_of_too_many_attachments_the_first_are_read_and_the_others_counted(
 
 
 def _junk(registry: FakeRegistry) -> Iterator[str]:
-    """Push what a person who may push can attach, and yield the digest of each."""
+    """Push malformed attachments, as anyone with push access could, and yield their digests."""
     every: tuple[dict[str, object], ...] = (
         {"layers": []},
         {"layers": 1},
@@ -157,7 +157,7 @@ def _junk(registry: FakeRegistry) -> Iterator[str]:
 
 def test_no_malformed_attachment_hides_a_good_one(registry: FakeRegistry) -> None:
     good = _attached_one(registry)
-    entries = [{"digest": each, "artifactType": KIND} for each in [*_junk(registry), good]]
+    entries = [{"digest": digest, "artifactType": KIND} for digest in [*_junk(registry), good]]
     place = LIST if registry.lists_referrers else f"GET /v2/widget/manifests/{TAG}"
     registry.lies[place] = Reply(
         body=json.dumps({"manifests": entries}).encode(), headers={"Content-Type": INDEX}
@@ -169,7 +169,7 @@ def test_no_malformed_attachment_hides_a_good_one(registry: FakeRegistry) -> Non
 
 
 def test_no_long_annotation_of_one_attachment_hides_the_others() -> None:
-    """A list repeats the annotations of each manifest, which can fill as much as a registry takes."""
+    """A referrers list repeats every manifest's annotations, which can be as large as a manifest."""
     with small_registry() as registry:
         small_image().place(registry, "1.0")
         good = {"digest": _attached_one(registry), "artifactType": KIND}
@@ -254,11 +254,11 @@ def test_a_list_in_pages_is_read_to_its_end(monkeypatch: pytest.MonkeyPatch) -> 
         registry.lies[LIST] = Reply(body=b'{"manifests": []}', headers=more)
         assert list(fetch_attachments(registry.repository(), IMAGE, KIND)) == [b"one"]
         registry.lies["GET /v2/widget/referrers/next"] = registry.lies[LIST]
-        with refuses("image.malformed", match="never comes to the end"):
+        with refuses("image.malformed", match="too long a list of referrers"):
             list(fetch_attachments(registry.repository(), IMAGE, KIND))
         long = b'{"manifests": [], "more": "' + bytes(1 << 19).replace(b"\0", b"x") + b'"}'
         registry.lies["GET /v2/widget/referrers/next"] = Reply(body=long, headers=more)
         registry.heard.clear()
-        with refuses("image.malformed", match="never comes to the end"):
+        with refuses("image.malformed", match="too long a list of referrers"):
             list(fetch_attachments(registry.repository(), IMAGE, KIND))
         assert len(registry.heard) == 3

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A registry that lies, sends people elsewhere, or asks who they are."""
+"""Tests the registry client against wrong content, redirects, and authentication challenges."""
 
 import json
 import socket
@@ -54,7 +54,7 @@ def test_pushed_manifests_and_blobs_can_be_fetched(registry: FakeRegistry) -> No
     )
     with refuses("image.unknown", match="has no image 2.0"):
         repository.fetch_manifest("2.0")
-    with refuses("image.unknown", match="which its image names"):
+    with refuses("image.unknown", match="which the image needs"):
         repository.fetch_blob(digest_of(b"nothing"))
 
 
@@ -83,7 +83,7 @@ def test_an_endless_answer_is_cut_off(registry: FakeRegistry) -> None:
 
 
 def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: FakeRegistry) -> None:
-    with refuses("image.unreachable", match="does not answer as a registry"):
+    with refuses("image.unreachable", match="the request to .* failed"):
         Repository(read_reference("127.0.0.1:9/widget"), allowlist=None, seconds=1).fetch_manifest("1.0")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(pause_seconds=5)
     with refuses("image.unreachable", match="in time"):
@@ -112,7 +112,7 @@ def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
     registry.lies[BLOB] = Reply(302, headers={"Location": f"http://{elsewhere.host}/store"})
     for challenge in ('Basic realm="x"', f'Bearer realm="http://{elsewhere.host}/token",service="x"'):
         elsewhere.lies["GET /store"] = Reply(401, headers={"WWW-Authenticate": challenge})
-        with refuses("image.unreachable", match="asks for a login, and gets none"):
+        with refuses("image.unreachable", match="requires its own credentials"):
             _logged_in(registry).fetch_blob(digest_of(DATA))
     assert {authorization for _, authorization in elsewhere.heard} == {""}
     assert {asked for asked, _ in elsewhere.heard} == {"GET /store"}
@@ -121,10 +121,10 @@ def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
 @pytest.mark.parametrize(
     ("place", "said"),
     [
-        (BLOB.removeprefix("GET "), "in circles"),
-        ("ftp://files.example/x", "leads to no address"),
-        ("https://[::2,2]/x", "leads to no address"),
-        ("http://user@files.example/x", "leads to no address"),
+        (BLOB.removeprefix("GET "), "too many times"),
+        ("ftp://files.example/x", "returned an invalid URL"),
+        ("https://[::2,2]/x", "returned an invalid URL"),
+        ("http://user@files.example/x", "returned an invalid URL"),
     ],
 )
 def test_a_redirect_to_nowhere_is_refused(registry: FakeRegistry, place: str, said: str) -> None:
@@ -136,18 +136,18 @@ def test_a_redirect_to_nowhere_is_refused(registry: FakeRegistry, place: str, sa
 def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.MonkeyPatch) -> None:
     here = (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", 443))
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [here])
-    with refuses("image.unreachable", match="its name means 127.0.0.1"):
+    with refuses("image.unreachable", match="resolves to 127.0.0.1"):
         Repository(read_reference("registry.acme.example/widget"), allowlist=None).fetch_manifest("1.0")
 
 
 @pytest.mark.parametrize(
     ("place", "said"),
-    [("http://files.example/x", "not https"), ("https://169.254.169.254/latest/meta-data", "its own link")],
+    [("http://files.example/x", "without https"), ("https://169.254.169.254/latest/meta-data", "link-local")],
 )
 def test_a_registry_on_this_machine_leads_only_where_others_may(
     registry: FakeRegistry, place: str, said: str
 ) -> None:
-    """A requester may write ``localhost``, and reviewers' machines would call it."""
+    """A requester can name ``localhost``, which each reviewer's computer would then contact."""
     registry.lies[BLOB] = Reply(302, headers={"Location": place})
     with refuses("image.unreachable", match=said):
         registry.repository().fetch_blob(digest_of(DATA))
@@ -158,7 +158,7 @@ def test_only_the_registry_gets_the_name_and_password(registry: FakeRegistry) ->
     assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
     assert [authorization for _, authorization in registry.heard] == ["", BASIC]
     for credentials in (None, RegistryCredentials(user="alice", password="wrong")):
-        with refuses("image.login", match="does not let you change widget"):
+        with refuses("image.login", match="denied permission to change widget"):
             _logged_in(registry, credentials).fetch_manifest("1.0")
 
 
@@ -169,7 +169,7 @@ def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: FakeRegi
     registry.lies["GET /token"] = Reply(body=json.dumps({name: "t0ken"}).encode())
     _logged_in(registry).fetch_manifest("1.0")
     _logged_in(registry, None).fetch_manifest("1.0")
-    asked = [each for each in registry.heard if "/token" in each[0]]
+    asked = [request for request in registry.heard if "/token" in request[0]]
     scope = "GET /token?scope=repository%3Awidget%3Apull%2Cpush&service=acme"
     assert asked == [(scope, BASIC), (scope, "")]
 
@@ -205,7 +205,7 @@ def test_a_manifest_that_is_no_object_or_repeats_a_name_is_refused(data: bytes) 
 
 
 def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> None:
-    """The type is in a header: the registry could tell a reviewer one, and users another."""
+    """The media type is in a header, so a registry could report different types to reviewers and users."""
     for said in (
         b'{"manifests": [], "layers": []}',
         b'{"layers": [], "fsLayers": []}',

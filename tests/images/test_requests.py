@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People ask for an image, and approve what its registry has."""
+"""Tests for requesting and approving the release of an image that is in a registry."""
 
 import pytest
 
@@ -102,8 +102,8 @@ def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registr
 def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: FakeRegistry) -> None:
     with small_registry() as second:
         made = small_image(platforms=["linux/amd64"])
-        for each in (registry, second):
-            made.place(each, "1.0")
+        for target in (registry, second):
+            made.place(target, "1.0")
         wanted = [
             ImageQuery(address=f"{fake_registry.host}/widget:1.0") for fake_registry in (registry, second)
         ]

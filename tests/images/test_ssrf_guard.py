@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A registry's name leads neither to this machine nor to its link."""
+"""Tests that a registry's host name cannot resolve to this computer or to a link-local address."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``verify --image``."""
+"""Tests for ``quorumseal verify --image``."""
 
 import json
 import shlex
@@ -23,7 +23,7 @@ Verify = Callable[[str], str]
 
 @pytest.fixture
 def verify(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> Verify:
-    """It returns the version, or the code of the error."""
+    """Return a function that verifies an image, and returns the version or the error code."""
 
     def run(line: str) -> str:
         main(shlex.split(f"verify --trust trust.json --json --image {site.registry.host}/{line}"))

@@ -120,10 +120,10 @@ def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: FakeRegis
 @pytest.mark.parametrize(
     ("lie", "why"),
     [
-        (Reply(body=app("0.9")), "sent other bytes"),
-        (Reply(endless=True), "more bytes than the image says"),
-        (Reply(503), "answers with status 503"),
-        (Reply(401), "does not let you read"),
+        (Reply(body=app("0.9")), "sent content that does not match"),
+        (Reply(endless=True), "larger than the image's manifest declares"),
+        (Reply(503), "returned HTTP status 503"),
+        (Reply(401), "denied permission to read"),
         (Reply(pause_seconds=2), "not respond in time"),
     ],
 )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An ``InMemoryOrg`` with a release key for widget, and the machine that keeps it."""
+"""An ``InMemoryOrg`` with a release key for widget, and the signing host that holds the key."""
 
 from datetime import datetime
 from pathlib import Path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key create`` and ``sign``."""
+"""Tests for ``quorumseal release-key create`` and ``quorumseal release-key sign``."""
 
 import io
 import json
@@ -68,7 +68,7 @@ def test_a_second_create_keeps_the_key_and_all_that_the_machine_has_seen(run: Ru
 def test_a_error_is_said_in_words_and_has_no_signature(run: Run) -> None:
     refused = sign_as_set_up(run, run(CREATE).json["release_key"], action="break-glass")
     assert (refused.out, refused.exit) == ("", 6)
-    assert "Nothing was signed: it is a break-glass" in refused.text
+    assert "Nothing was signed: the release has only an emergency (break-glass) approval" in refused.text
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_a_malformed_or_endless_question_is_refused(run: Run, given: bytes) -> N
 
 def test_create_says_what_it_lacks(run: Run) -> None:
     assert "--trust" in run("release-key create --product widget").text
-    assert "cannot be made" in run(f"{CREATE} --directory trust.json/below").text
+    assert "Cannot create the directory" in run(f"{CREATE} --directory trust.json/below").text
     run(CREATE)
     Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organisation="other")))
     assert "signs for acme already" in run(CREATE).text

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator publishes only what the key has signed, and for as long as the release stands (D5)."""
+"""Tests that a coordinator publishes only valid signatures, and only while the release is valid (D5)."""
 
 import json
 import threading
@@ -31,7 +31,7 @@ WITHOUT_DAN = tuple(signer for signer in POLICY.signers if signer.name != "dan")
 
 
 class Site:
-    """The key's machine answers in this process."""
+    """A coordinator whose signing host runs in this process."""
 
     def __init__(self, served: GrpcOrg, directory: Path) -> None:
         self.served, self.directory, self.key = served, directory, "release"
@@ -57,7 +57,7 @@ class Site:
         return asked
 
     def work(self) -> dict[str, bytes]:
-        """Return what is published of widget 1.0 afterwards."""
+        """Run the exporter, and return the files that are then published for widget 1.0."""
         ReleaseExporter(
             self.host,
             "signatures",
@@ -117,7 +117,7 @@ def test_signatures_outlast_an_approvers_leaving_and_the_next_key_says_what_it_c
     assert site.work() == signed
     site.change(release_keys=listing("release/2"))
     assert site.work() == {}
-    assert "no quorum under today's policy" in site.troubles
+    assert "do not form a quorum under the active policy" in site.troubles
     monkeypatch.setattr(site.host, "now", lambda: now() + 8 * DAY)
     assert (site.work(), site.troubles) == ({}, "")
 
@@ -138,7 +138,7 @@ def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
     with monkeypatch.context() as patch:
         patch.setattr(delivery, "MAX_STATUS_AGE", timedelta(0))
         assert (site.work(), site.served.state.size) == ({}, size + 1)
-    assert "waits until witnesses" in site.troubles
+    assert "cannot sign until the witnesses" in site.troubles
     site.served.witness()
     assert site.work()
 
@@ -152,12 +152,12 @@ def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
     )
     site.release()
     assert site.work() == {}
-    assert "does not have the release key's signatures" in site.troubles
+    assert "does not contain the release key's signatures" in site.troubles
 
 
 def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_said(site: Site) -> None:
     site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
-    found = [[*signing_protocol.read_command(site.settings, each)] for each in ("widget", "gadget")]
+    found = [[*signing_protocol.read_command(site.settings, product)] for product in ("widget", "gadget")]
     assert found == [["usual"], ["own"]]
     site.settings.write_text("")
     site.release()
@@ -176,13 +176,13 @@ def test_the_service_runs_while_there_is_a_key_or_something_to_withdraw(site: Si
 @pytest.mark.parametrize(
     ("script", "says"),
     [
-        ("sleep 60 & sleep 60", "has not ended its answer"),
-        ("exec >&- 2>&-; sleep 60", "has not ended its answer"),
-        ("yes", "does not have the release key's signatures"),
-        ("yes >&2", "does not have the release key's signatures"),
-        (f"echo '{json.dumps({'signatures': 1})}'", "does not have the release key's signatures"),
+        ("sleep 60 & sleep 60", "did not finish within"),
+        ("exec >&- 2>&-; sleep 60", "did not finish within"),
+        ("yes", "does not contain the release key's signatures"),
+        ("yes >&2", "does not contain the release key's signatures"),
+        (f"echo '{json.dumps({'signatures': 1})}'", "does not contain the release key's signatures"),
         (r"printf '\033[2Jno token' >&2; exit 3", "[2Jno token"),
-        ("exit 3", "ends with 3"),
+        ("exit 3", "failed with exit code 3"),
     ],
 )
 def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(

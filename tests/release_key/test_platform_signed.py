@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key sign --script`` and ``verify --platform-signed``.  The attacker owns the pipeline, or a mirror."""
+"""Tests platform signing and its verification against an attacker who controls the pipeline or a mirror."""
 
 import fcntl
 import gzip
@@ -62,7 +62,7 @@ def special(name: str, kind: bytes) -> Member:
 
 
 class Site:
-    """An organization, its release key's machine and a consumer, all in the present directory."""
+    """An organization, its signing host, and a consumer, all in the current directory."""
 
     def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
         self.capture, self.key = capture, secret("release")
@@ -72,7 +72,7 @@ class Site:
         self.write_script(SIGNS)
 
     def pin_active_policy(self) -> None:
-        """Put the machine in the state that it has after the coordinator has sent the policy."""
+        """Put the signing host in the state that it has after the coordinator has sent the policy."""
         begin_memory(Path(), replace(self.org.trust, oldest_policy=self.org.state.policy.digest))
 
     def write_script(self, body: str) -> None:
@@ -87,7 +87,7 @@ class Site:
         return key
 
     def release(self, **changes: Any) -> Request:
-        return self.org.release(**{"artifacts": tuple(subject(*each) for each in FILES.items())} | changes)
+        return self.org.release(**{"artifacts": tuple(subject(*file) for file in FILES.items())} | changes)
 
     def pack(self, asked: Request, files: Iterable[Member] = FILES.items()) -> bytes:
         return tar_of([(BUNDLE, self.org.bundle(asked)), ("status.json", self.org.status_file()), *files])
@@ -162,7 +162,7 @@ def test_the_script_gets_each_file_alone_under_a_harmless_name_and_each_image_by
     site: Site,
 ) -> None:
     site.write_script('echo "$QUORUMSEAL_PRODUCT $QUORUMSEAL_VERSION $(ls -A "${1%/*}")" >>seen')
-    site.sign(site.pack(site.release(artifacts=(*(subject(*each) for each in FILES.items()), IMAGE))))
+    site.sign(site.pack(site.release(artifacts=(*(subject(*file) for file in FILES.items()), IMAGE))))
     assert Path("seen").read_text().splitlines()[:2] == [
         "widget 1.0 widget.exe",
         "widget 1.0 read_me__1_.txt",
@@ -178,15 +178,15 @@ EXE, TEXT = FILES.items()
     ("files", "words"),
     [
         ([EXE, TEXT, ("more.exe", b"MZ")], "more.exe is not part of widget 1.0"),
-        ([EXE, TEXT, EXE], "is there twice"),
+        ([EXE, TEXT, EXE], "is in the archive twice"),
         ([TEXT], "widget.exe of widget 1.0 is missing"),
-        ([TEXT, ("widget.exe", b"evil")], "widget.exe is not what was approved"),
+        ([TEXT, ("widget.exe", b"evil")], "widget.exe does not match the approved file"),
         ([TEXT, ("../widget.exe", b"MZ")], "is not part of"),
         ([TEXT, ("\x1b[2J", b"MZ")], "is not part of"),
-        ([TEXT, ("x" * 100_000, b"MZ")], "no whole tar archive"),
+        ([TEXT, ("x" * 100_000, b"MZ")], "not a complete tar archive"),
         ([TEXT, special("widget.exe", tarfile.SYMTYPE)], "widget.exe is a link"),
         ([TEXT, special("widget.exe", tarfile.LNKTYPE)], "widget.exe is a link"),
-        ([TEXT, special("widget.exe", tarfile.FIFOTYPE)], "no plain file"),
+        ([TEXT, special("widget.exe", tarfile.FIFOTYPE)], "not a regular file"),
     ],
 )
 def test_no_signer_starts_unless_exactly_the_approved_files_come(
@@ -203,13 +203,13 @@ def test_a_broken_or_endless_archive_starts_no_signer(site: Site) -> None:
     huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
     for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
         assert site.refuse(given).code == "sign.archive"
-    assert "has more than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
+    assert "is larger than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
 
 
 def test_a_few_bytes_cannot_fill_the_disk_as_a_file_with_holes(site: Site) -> None:
     holes = tarfile.TarInfo("widget.exe")
     holes.pax_headers = {"GNU.sparse.map": "0,2", "GNU.sparse.size": str(1 << 20)}
-    assert "no plain file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
+    assert "not a regular file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
 
 
 def test_the_unpacker_has_no_secret_of_the_environment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -278,7 +278,7 @@ def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Sit
 
 @pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
 def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: Root | None) -> None:
-    """Two removed founders use their old root keys before the machine has heard of their removal."""
+    """Two removed administrators use their old keys before the signing host learns of their removal."""
     forgers = InMemoryOrg(at=site.org.now, release_keys=listing(), rules=RULES)
     accomplices = (signer("mallory", "engineering"), signer("trudy", "security"))
     forgers.change("alice bob", new_root, signers=(*POLICY.signers, *accomplices))
@@ -327,7 +327,7 @@ def test_a_script_that_fails_returns_nothing_tells_no_pin_and_can_be_run_again(s
 
 def test_a_script_that_cannot_be_started_is_said(site: Site) -> None:
     Path("sign").chmod(0o600)
-    assert "cannot be started" in str(site.refuse(site.pack(site.release())))
+    assert "could not be started" in str(site.refuse(site.pack(site.release())))
 
 
 @pytest.mark.slow
@@ -353,12 +353,12 @@ def revoke_key(site: Site, _: Request) -> None:
 
 
 def replace_key(site: Site, _: Request) -> None:
-    """Nobody guards a key that is out of use, and whoever ran its machine may have left with it."""
+    """A retired key is no longer protected, and its former operator may have kept a copy."""
     site.org.change(release_keys=listing("other"))
 
 
 def leave_a_file_out(site: Site, asked: Request) -> None:
-    """A thief's statement.  All that is left is unchanged, so the quorum would seem to vouch for it."""
+    """A thief signs a statement that omits a file. The rest would appear to be the approved release."""
     for path in Path("signed/docs").iterdir():
         path.unlink()
     Path("signed/widget.exe").write_bytes(EXE[1])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The release key's machine verifies each new policy, and agents verify its receipt."""
+"""Tests that the signing host verifies each new policy, and that agents verify the host's receipt."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The attacker owns the coordinator and the log's key, and asks the release key's machine."""
+"""Tests the signing host against an attacker who controls the coordinator and the log's key."""
 
 import json
 from collections.abc import Callable
@@ -137,7 +137,7 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
 def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_policy(
     keeper: ReleaseKeyHarness,
 ) -> None:
-    """A limit, which the manual names."""
+    """This is a known limitation, which the manual describes."""
     fork = InMemoryOrg(release_keys=listing(), rules=RULES)
     asked = fork.release("6.6", by="alice dan")
     forged = SignRequest(bundle=fork.bundle(asked), status=fork.status_file())
@@ -148,10 +148,10 @@ def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_pol
 
 
 def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness) -> None:
-    """Notes called Release once passed for the list of files (A10)."""
+    """A signed artifact with release notes could once be passed off as the list of files (A10)."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
     asked = keeper.org.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
-    assert not any(notes in each for each in messages_of("acme", asked, keeper.key.public))
+    assert not any(notes in message for message in messages_of("acme", asked, keeper.key.public))
     assert [line[66:] for line in keeper.files(asked)["SHA256SUMS"].splitlines()] == [
         b"Release",
         b"SHA256SUMS",

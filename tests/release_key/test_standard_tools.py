@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The real tools take an approved release by the manual's own lines, and refuse other bytes and keys."""
+"""Tests that the manual's commands accept an approved release, and reject other files and other keys."""
 
 import hashlib
 import json
@@ -80,7 +80,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
 @pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for want of skopeo")
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
-    """It judges by podman's own library.  The image lies in a directory, so no registry is needed."""
+    """skopeo verifies with podman's library. The image is in a directory, so no registry is needed."""
     config, kind = hashlib.sha256(b"{}").hexdigest(), "application/vnd.oci.image.config.v1+json"
     described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
     manifest = json.dumps({"schemaVersion": 2, "config": described, "layers": []}).encode()

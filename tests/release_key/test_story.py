@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From one command to a consumer's gpg, and to the withdrawal, with real processes (D5)."""
+"""End-to-end tests with real processes, from creating a key to withdrawing its signatures (D5)."""
 
 import json
 import shutil

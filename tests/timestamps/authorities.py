@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A timestamp authority made with openssl: a real one that answers over HTTP, and one that lies as told."""
+"""Timestamp authorities built with openssl: an honest HTTP server, and one that issues arbitrary tokens."""
 
 import shutil
 import subprocess
@@ -63,7 +63,7 @@ def certify(
     since: datetime = _EPOCH,
     until: datetime = _END,
 ) -> KeyAndCertificate:
-    """Make a key and its certificate: of an authority of its own, or issued by another."""
+    """Create a key and a certificate that is either self-signed or signed by an issuer."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     is_authority = timestamps is None
@@ -110,7 +110,7 @@ def openssl(*arguments: str | Path, stdin: bytes = b"") -> bytes:
 
 
 class RealAuthority:
-    """What anybody can set up with openssl: a root, a certificate for timestamps, ``openssl ts -reply``."""
+    """A standard openssl authority with a root, a timestamping certificate, and ``openssl ts -reply``."""
 
     def __init__(self, directory: Path, *, chain: bool = False) -> None:
         self.directory = directory
@@ -122,7 +122,7 @@ class RealAuthority:
         self.status, self.lie = 200, b""
 
     def answer(self, question: bytes) -> bytes:
-        """Answer a question as ``openssl ts`` does."""
+        """Respond to a timestamp request with ``openssl ts``."""
         (self.directory / "q.tsq").write_bytes(question)
         openssl(
             "ts", "-reply", "-config", self.directory / "ts.cnf", "-section", "acme",
@@ -132,7 +132,7 @@ class RealAuthority:
 
     @contextmanager
     def serving(self) -> Iterator[str]:
-        """Answer over HTTP on this machine; yield the address."""
+        """Serve timestamps over HTTP on this computer, and yield the URL."""
         authority = self
 
         class Handler(QuietHandler):
@@ -146,7 +146,7 @@ class RealAuthority:
 
 
 class FakeAuthority:
-    """Signs whatever it is told to, by ``openssl cms``; for times of one's choice, and for bad tokens."""
+    """Signs arbitrary content with ``openssl cms``, to create tokens that are invalid or have any time."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory

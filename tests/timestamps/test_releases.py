@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the coordinator's question to the consumer's demand."""
+"""End-to-end tests of timestamps, from the coordinator's request to ``verify --require-timestamp``."""
 
 import json
 import sys
@@ -51,7 +51,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         eventually(bundle_writer.obstacles)
         published = host.published(asked.digest)
         assert published.places
-        assert "gives no timestamp (status 503)" in published.undelivered[0].trouble
+        assert "Cannot get a timestamp from 127.0.0.1 (HTTP status 503)" in published.undelivered[0].trouble
         real.status = 200
         eventually((web / ANSWER).exists)
         stop.set()
@@ -72,7 +72,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
 def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
     real = RealAuthority(tmp_path)
     real.lie = real.answer(write_request(b"commit", 1))
-    with real.serving() as url, pytest.raises(UserFacingError, match="another question"):
+    with real.serving() as url, pytest.raises(UserFacingError, match="does not match the request"):
         TimestampAuthority(address=read_http_address(url), root=real.root.certificate).fetch_response(
             b"commit"
         )
@@ -111,7 +111,7 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
 
 def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     here, line = ConsumerDir(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
-    monkeypatch.delattr(quorumseal_addons.timestamps, "tokens")
+    monkeypatch.delattr(quorumseal_addons.timestamps, "rfc3161")
     monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.rfc3161", None)
     assert here.answer(line) == (2, "usage.install")
     monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", {})

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A token proves a time by its authority's signature alone; every malformation has its own error."""
+"""Tests that only the authority's signature proves a time, and that each defect has its own error."""
 
 import random
 import warnings
@@ -50,7 +50,7 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Authorities:
 
 
 def proved(world: Authorities, token: bytes, nonce: int | None = None) -> datetime | str:
-    """Return the time, or the code of the error."""
+    """Return the verified time, or the error code."""
     answer = der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token)
     try:
         return open_answer(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
@@ -139,15 +139,15 @@ def by_nobody(w: Authorities) -> bytes:
 def crowded(w: Authorities) -> bytes:
     kind, signed = der.read_sequence(good(w))
     parts = (
-        der.encode_der(tag, each * (9 if tag == 0xA0 else 1))
-        for tag, each in der.read_sequence(signed.content)
+        der.encode_der(tag, content * (9 if tag == 0xA0 else 1))
+        for tag, content in der.read_sequence(signed.content)
     )
     inner = der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, b"".join(parts)))
     return der.encode_der(der.SEQUENCE, der.encode_der(*kind) + inner)
 
 
 def roundabout(w: Authorities) -> bytes:
-    """Return a token whose certificates lead to the right root, but over six others."""
+    """Return a token whose certificate chain reaches the right root through six intermediates."""
     above, files = w.lying.root, []
     for number in range(6):
         above = certify(w.directory, f"step{number}", above, timestamps=None)
@@ -242,7 +242,7 @@ def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
 
 def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
     question = write_request(MESSAGE, NONCE).replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
-    with pytest.raises(UserFacingError, match="has refused"):
+    with pytest.raises(UserFacingError, match="rejected the request"):
         open_answer(world.real.answer(question), MESSAGE, world.real.root.certificate)
 
 
@@ -251,7 +251,7 @@ def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
     assert load_root(str(world.lying.root.pem)) == world.lying.root.certificate
     for text in ("", "no certificate", world.lying.signer.pem.read_text(), pem + pem):
         file.write_text(text)
-        with pytest.raises(UserFacingError, match="not one root certificate"):
+        with pytest.raises(UserFacingError, match="exactly one root certificate"):
             load_root(str(file))
 
 

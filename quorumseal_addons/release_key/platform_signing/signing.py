@@ -50,7 +50,7 @@ def sign_platform_files(
 
     Args:
         source: A tar stream that contains the bundle, the status file, and all files of the release.
-        output: Receives a tar stream with the platform-signed files, the bundle, and the derivation statement.
+        output: Receives a tar stream with the signed files, the bundle, and the derivation statement.
         directory: The signing host's state directory.
 
     Returns:

@@ -178,7 +178,7 @@ class ThresholdKeyManager:
         )
 
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
-        """Send the key's record to holders who have a different record, and store any newer record they return.
+        """Send the key's record to holders who lack it, and store any newer record that they return.
 
         This delivers new shares to the holders, and recovers the record after a database restore.
         """

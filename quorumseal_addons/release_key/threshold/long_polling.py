@@ -47,7 +47,7 @@ _FAILURE_TEXTS: Final = {
     HolderFailure.REFUSED: "agent refused, see its output for the reason",
     HolderFailure.LIED: "agent sent invalid data, so investigate that computer",
     HolderFailure.ACCUSED: "agent sent an invalid share, according to another holder",
-    HolderFailure.UNDECIDED: "has not yet agreed to the reshare",
+    HolderFailure.UNDECIDED: "no agreement to reshare yet",
 }
 
 

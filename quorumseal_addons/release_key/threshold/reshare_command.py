@@ -123,7 +123,7 @@ def _agree(
             text = "Quorumseal cannot confirm who owns these agents. Call them and compare the fingerprints."
             screen.say(Severity.UNKNOWN, text, indent=GAP)
         if departed:
-            text = f"Old shares remain with {all_of(departed)}. Any {old_threshold} old shares are enough to sign."
+            text = f"Old shares remain with {all_of(departed)}. Any {old_threshold} old shares can sign."
             screen.say(Severity.WARNING, text, indent=GAP)
         confirm(yes=yes)
         storage.agree(policy, record)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""For each format: how its keys and an unsigned file are made, and how its stock verifier is asked."""
+"""Shell commands that create keys, build an unsigned file, and run the standard verifier for each format."""
 
 import struct
 
@@ -8,18 +8,18 @@ from tests.keys.ssh import SOFTHSM
 
 
 class PackageFormat(Frozen):
-    """Its lines are for ``sh -e``.  They run in directories that lie side by side."""
+    """The ``sh -e`` commands for one package format, which run in sibling directories."""
 
     name: str
     programs: str
     keys: tuple[str, ...]
-    """Run in ``signing``, beside the script; each once, however many formats share it."""
+    """Commands that create keys in ``signing``. A command that several formats share runs only once."""
     build: str
-    """Run in ``build``; it writes into ``../dist``."""
+    """The command that runs in ``build`` and writes the unsigned file to ``../dist``."""
     verify: str
-    """Run in ``dist``, and in ``signed``."""
+    """The verifier's command, which runs in both ``dist`` and ``signed``."""
     unsigned: str
-    """A pattern for the verifier's reason to refuse, so that no broken line passes for an error."""
+    """A pattern for the verifier's rejection, so that a broken command is not mistaken for a rejection."""
 
 
 AUTHORITY = """
@@ -63,7 +63,7 @@ TAG = "object %s\\ntype commit\\ntag v1.0\\ntagger acme <releases@acme.example> 
 
 
 def windows_program() -> bytes:
-    """Return a PE32+ file whose one section returns at once.  A cross-compiler would cost the gate more."""
+    """Return a minimal PE32+ file, which avoids the need for a cross-compiler in the test suite."""
     header = struct.pack("<2s58xI4sHH12xHH", b"MZ", 64, b"PE", 0x8664, 1, 240, 0x22)
     sizes = struct.pack("<H14xI4xQII8xH6xII4xH", 0x20B, 0x1000, 0x400000, 0x1000, 512, 6, 0x2000, 512, 3)
     optional = (sizes.ljust(108, b"\0") + struct.pack("<I", 16)).ljust(240, b"\0")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The example script with its keys, a build, and the stock verifiers.  Any ``PackageFormat`` may be brought here."""
+"""Runs the example signing script and the standard verifiers for any ``PackageFormat``."""
 
 import os
 import re
@@ -29,7 +29,7 @@ def find_missing(formats: Sequence[PackageFormat]) -> list[str]:
 
 
 class SigningHarness:
-    """Its directories are ``signing``, ``build``, ``dist``, and at last ``signed``."""
+    """A workspace with the directories ``signing``, ``build``, ``dist``, and eventually ``signed``."""
 
     def __init__(self, directory: Path, environment: Mapping[str, str]) -> None:
         self.directory = directory
@@ -66,11 +66,11 @@ class SigningHarness:
     def prepare(self, formats: Sequence[PackageFormat]) -> None:
         for lines in dict.fromkeys(lines for package_format in formats for lines in package_format.keys):
             self.run(lines, "signing")
-        for each in formats:
-            self.run(each.build, "build")
+        for kind in formats:
+            self.run(kind.build, "build")
 
     def check_verifier(self, kind: PackageFormat) -> None:
-        """It accepts what is in ``signed``, and refuses what is in ``dist`` for want of a signature."""
+        """Check that the verifier accepts the files in ``signed``, and rejects the unsigned ``dist``."""
         self.run(kind.verify, "signed")
         self.check_unsigned(kind)
 
@@ -82,7 +82,7 @@ class SigningHarness:
 
 @contextmanager
 def open_workshop(**environment: str) -> Iterator[SigningHarness]:
-    """Yield an empty one, and leave no agent of gpg behind."""
+    """Yield an empty workspace, and stop any gpg-agent that was started in it."""
     # By this mark the gate finds what was left running.
     mark = {name: value for name, value in os.environ.items() if name == "QUORUMSEAL_GATE"}
     with tempfile.TemporaryDirectory() as directory:  # short: gpg's socket has room for a hundred letters

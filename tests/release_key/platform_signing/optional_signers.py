@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signers that neither Debian nor conda-forge has.  Only ``scripts/measure signers`` runs these tests."""
+"""Tests for signing tools that Debian and conda-forge lack. Only ``scripts/measure signers`` runs them."""
 
 import os
 import re
@@ -115,7 +115,7 @@ vault write auth/token/roles/signing allowed_entity_aliases=signing allowed_poli
 VAULT_TOKEN=$(vault token create -role signing -entity-alias signing -field token)
 vault read -field token identity/oidc/token/signing >identity.jwt
 """
-"""Vault is the OIDC provider here.  It holds no key for cosign."""
+"""Vault is the OIDC provider here. It holds no key for cosign."""
 
 SINCE = "start-time=2020-01-01T00:00:00Z"
 USES_REKOR = f"--rekor url=http://127.0.0.1:$REKOR,api-version=2,operator=acme,{SINCE} --rekor-config ANY"
@@ -175,7 +175,7 @@ def check_cosign(kind: PackageFormat, workshop: SigningHarness, *others: tuple[s
 
 
 def without(workshop: SigningHarness, left_out: str, *, of: str) -> str:
-    trusted = " ".join(TRUSTS[each] for each in of.split() if each != left_out)
+    trusted = " ".join(TRUSTS[service] for service in of.split() if service != left_out)
     workshop.run(f"cosign trusted-root create {trusted} --out no-{left_out}.json", "signing")
     return f"--trusted-root ../signing/no-{left_out}.json"
 
@@ -219,5 +219,5 @@ def test_cosign_signs_keyless_with_fulcio_and_logs_in_rekor(
                 kind,
                 workshop,
                 ("--certificate-identity mallory@acme.example", "no matching CertificateIdentity"),
-                *((without(workshop, each, of=" ".join(TRUSTS)), why) for each, why in reasons.items()),
+                *((without(workshop, service, of=" ".join(TRUSTS)), why) for service, why in reasons.items()),
             )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An organization releases what a workshop has built, and ``release-key sign --script`` is asked for it."""
+"""Releases the files that a workspace has built, and signs them with ``release-key sign --script``."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -24,7 +24,7 @@ _NOTING = '#!/bin/sh\necho "$1" >>"$0.started"\nexec "${0%/*}/signing/sign" "$1"
 
 
 class Releases:
-    """Each has all files of ``dist``, and these images."""
+    """Creates releases that contain all files in ``dist`` and the given images."""
 
     def __init__(self, workshop: SigningHarness, images: Sequence[Subject] = ()) -> None:
         self.workshop, self.directory = workshop, workshop.directory
@@ -41,11 +41,11 @@ class Releases:
         dist = self.directory / "dist"
         self.files = sorted(path.relative_to(dist).as_posix() for path in dist.rglob("*") if path.is_file())
         built = [subject(name, (dist / name).read_bytes()) for name in self.files]
-        self.artifacts = tuple(sorted([*built, *images], key=lambda each: each.name))
+        self.artifacts = tuple(sorted([*built, *images], key=lambda artifact: artifact.name))
         self.bundle = self._release("1.0")
 
     def sign(self) -> None:
-        """Fill ``signed``, and see that ``verify`` takes all of it."""
+        """Sign the release into ``signed``, and check that ``verify`` accepts all of the files."""
         answer = self._ask(self.bundle)
         assert answer.exit == 0, (
             answer.text + (self.directory / "quorumseal-release-key/signed.log").read_text()
@@ -55,7 +55,7 @@ class Releases:
         self.workshop.run("quorumseal verify signed --platform-signed --trust trust.json --version 1.0")
 
     def check_errors(self) -> None:
-        """It ends with the revocation, so sign first."""
+        """Check the rejections. The last check revokes the release, so sign the release first."""
         whole = read_file(self.bundle, Bundle)
         request, first, _, commit = whole.entries
         short = replace(whole, entries=(request, first, replace(commit, previous=first.digest)))
@@ -85,7 +85,7 @@ class Releases:
         assert (self.directory / "answer.tar").read_bytes() == b"", code
 
     def _take_started(self) -> list[str]:
-        """Return the script's arguments since the last look."""
+        """Return the arguments that the script has received since the previous call."""
         notes = self.directory / "noting.started"
         started = notes.read_text().splitlines() if notes.exists() else []
         notes.unlink(missing_ok=True)

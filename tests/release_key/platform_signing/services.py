@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signers that call a service: Vault, a registry, Rekor, Fulcio.  Each is the real one, on loopback."""
+"""Runs the real Vault, registry, Rekor, and Fulcio on the loopback interface for signing tools."""
 
 import socket
 import subprocess
@@ -20,7 +20,7 @@ _MAX_START_SECONDS = 120
 
 
 class Service(Frozen, kw_only=True):
-    """Its lines run in ``signing``.  All lines find its port in the variable of its name."""
+    """Its lines run in ``signing``. All lines find its port in the variable of its name."""
 
     name: str
     keys: str = ""
@@ -31,9 +31,9 @@ class Service(Frozen, kw_only=True):
 REGISTRY = Service(name="REGISTRY", serve="crane registry serve --address 127.0.0.1:$REGISTRY")
 REPOSITORY = 'echo "widget localhost:$REGISTRY/widget" >repositories'
 IMAGES = """
-for each in approved other; do
-    echo $each >content; tar -cf layer.tar content
-    crane append --oci-empty-base -f layer.tar -t localhost:$REGISTRY/widget:$each >$each
+for tag in approved other; do
+    echo $tag >content; tar -cf layer.tar content
+    crane append --oci-empty-base -f layer.tar -t localhost:$REGISTRY/widget:$tag >$tag
 done
 crane manifest "$(cat approved)" >manifest; cp approved image; echo notes >../dist/notes.txt
 """

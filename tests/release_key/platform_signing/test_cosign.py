@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""cosign with its key in Vault, and no log: the gate has no Rekor.  ``trials.py`` has one."""
+"""Tests cosign with a key in Vault and no transparency log. ``optional_signers.py`` covers Rekor."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``docs/examples/sign`` with the real signers and verifiers."""
+"""Tests ``docs/examples/sign`` with the real signing tools and verifiers."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from tests.release_key.platform_signing.releases import Releases
 
 @pytest.mark.slow
 def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_anything_else() -> None:
-    """One test, since each worker of the gate would make a shared fixture anew."""
+    """This is a single test, because every pytest worker would rebuild a shared fixture."""
     if missing := find_missing(FORMATS):
         pytest.skip(f"native signatures, for want of {', '.join(missing)}")
     with open_workshop() as workshop:

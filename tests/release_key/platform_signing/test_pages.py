@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages in ``docs/manuals/shipping``, command by command, among real processes."""
+"""Runs the commands from the pages in ``docs/manuals/shipping`` against real processes."""
 
 import re
 import shlex
@@ -86,7 +86,7 @@ class Reader:
         shutil.copy(EXAMPLE, self.directory)
         for lines in builds:
             self.workshop.run(lines, "build")
-        commands = [each for block in commands_of(page) for each in block]
+        commands = [command for block in commands_of(page) for command in block]
         if not any(command.startswith("quorumseal request") for command in commands):
             self.type("quorumseal request widget@1.0 dist")
         self.type(*commands)
@@ -94,7 +94,7 @@ class Reader:
 
 @contextmanager
 def reading(programs: str) -> Iterator[Reader]:
-    if missing := [each for each in programs.split() if not shutil.which(each)]:
+    if missing := [program for program in programs.split() if not shutil.which(program)]:
         pytest.skip(f"a page, for want of {', '.join(missing)}")
     with open_workshop() as workshop, gather(workshop.directory / "home") as team:
         (workshop.directory / "signed").rmdir()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An org whose release key is in shares: real holders on real replicas, and a keeper beside the org."""
+"""An organization with a threshold key, real holders on real replicas, and a key manager."""
 
 import os
 import threading
@@ -44,7 +44,7 @@ from tests.harness.keys import secret
 
 HOLDERS = "alice bob carol dan"
 Change = Callable[[HolderResponse], HolderResponse | None]
-"""What a hostile holder makes of an honest answer; None is silence."""
+"""How a malicious holder alters an honest response. Returning None means that it does not respond."""
 
 
 def agent_key(label: str) -> Ed25519PrivateKey:
@@ -52,7 +52,7 @@ def agent_key(label: str) -> Ed25519PrivateKey:
 
 
 def plan_for(who: str = HOLDERS, needed: int = 3, *, laptop: str = "", **changes: Any) -> DkgParams:
-    holders = tuple(Participant(name=each, agent=agent_key(each + laptop).public.raw) for each in who.split())
+    holders = tuple(Participant(name=name, agent=agent_key(name + laptop).public.raw) for name in who.split())
     return replace(
         DkgParams(organisation="acme", needed=needed, holders=holders, session=os.urandom(32)), **changes
     )
@@ -78,7 +78,7 @@ KEY = Key.of(MADE.public_key)
 
 
 class ThresholdHarness:
-    """It is also the keeper's host."""
+    """The test organization and its holders. This object also acts as the key manager's host."""
 
     is_serving = True
 
@@ -91,8 +91,8 @@ class ThresholdHarness:
         self.handlers: dict[str, CallHandler] = {}
         self.keeper = ThresholdKeyManager(cast(SubscriberHost, self))
         self.name_holders(HOLDERS)
-        for each in HOLDERS.split():
-            self.kept(each).keep(MADE)
+        for name in HOLDERS.split():
+            self.kept(name).keep(MADE)
 
     def name_holders(self, who: str, needed: int = 3, products: str = "widget") -> None:
         making = DkgAttestation(dealings=MADE.digest, confirmations=MADE.confirmations)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""RFC 9591 once more, written from its text alone, with pycryptodome's points and Python's numbers."""
+"""An independent implementation of RFC 9591 that uses pycryptodome's points and Python integers."""
 
 from collections.abc import Mapping
 from hashlib import sha512
@@ -50,7 +50,7 @@ def interpolate(signer: int, signers: list[int]) -> int:
 def sign(
     key: bytes, message: bytes, shares: Mapping[int, int], nonces: Mapping[int, tuple[int, int]]
 ) -> tuple[dict[int, int], bytes]:
-    """Sections 4.3 to 5.3: return the part of each signer, and the signature."""
+    """Sections 4.3 to 5.3: return each signer's signature share, and the signature."""
     points = {n: (base_times(hiding), base_times(binding)) for n, (hiding, binding) in nonces.items()}
     listed = b"".join(
         encode(n) + encode_point(points[n][0]) + encode_point(points[n][1]) for n in sorted(points)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys are made in shares and handed on, and a dealer who deals wrong is named."""
+"""Tests for distributed key generation and resharing, including the detection of dishonest dealers."""
 
 from itertools import combinations
 from random import Random
@@ -58,7 +58,7 @@ def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
     shares = {made.plan.number_of(name): open_share(made, name, AGENTS[name]) for name in names}
     nonces = {number: Nonces(share, RANDOM.randbytes) for number, share in shares.items()}
     signing = SigningRound(
-        made.public_key.raw, b"m", {number: each.commitment for number, each in nonces.items()}
+        made.public_key.raw, b"m", {number: pair.commitment for number, pair in nonces.items()}
     )
     parts = {number: signing.sign_share(number, share, nonces[number]) for number, share in shares.items()}
     for name in names:
@@ -88,7 +88,7 @@ def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
     assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"]))
     old.public_key.verify(_sign(made, ("bob", "dan", "frank")), b"m")
     fresh = deal_new_secret(params, "alice", AGENTS["alice"], RANDOM.randbytes)
-    with pytest.raises(QuorumsealError, match="another secret"):
+    with pytest.raises(QuorumsealError, match="not their key share"):
         check_dealing(params, fresh, old)
     wrong = replace(made, dealings=(dealings[0], fresh))
     assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
@@ -106,7 +106,7 @@ def test_a_dealer_who_deals_wrong_is_named() -> None:
     ):
         bad = replace(made, dealings=(alice, wrong, carol))
         assert list(find_wrong_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
-    with pytest.raises(QuorumsealError, match="bob deals to others"):
+    with pytest.raises(QuorumsealError, match="contribution of bob does not match"):
         check_dealing(made.plan, replace(bob, commitments=(*bob.commitments, bob.commitments[1])))
 
 
@@ -125,15 +125,15 @@ def test_a_dealer_who_encrypts_other_values_than_they_commit_to_is_named(
 def test_the_dealers_are_those_of_the_plan() -> None:
     made = _make(2, "alice", "bob", "carol")
     for dealings in (made.dealings[:2], (*made.dealings, made.dealings[0]), made.dealings[::-1]):
-        with pytest.raises(QuorumsealError, match="not those of the plan"):
+        with pytest.raises(QuorumsealError, match="do not match the DKG parameters"):
             replace(made, dealings=dealings)
-    with pytest.raises(QuorumsealError, match="no dealer"):
+    with pytest.raises(QuorumsealError, match="not a dealer"):
         check_dealing(made.plan, replace(made.dealings[0], dealer="erin"))
 
 
 def test_a_share_opens_for_its_holder_and_no_other() -> None:
     made = _make(2, "alice", "bob")
-    with pytest.raises(QuorumsealError, match="cannot be opened"):
+    with pytest.raises(QuorumsealError, match="cannot be decrypted"):
         open_share(made, "alice", AGENTS["bob"])
 
 
@@ -150,16 +150,16 @@ def test_all_holders_confirm_the_same_key() -> None:
 
 def test_a_plan_has_as_many_holders_as_it_needs() -> None:
     for needed, names in ((3, ("alice", "bob")), (2, ("alice", "alice"))):
-        with pytest.raises(QuorumsealError, match="cannot make"):
+        with pytest.raises(QuorumsealError, match="cannot form"):
             _plan(needed, *names)
 
 
 def test_only_as_many_old_holders_as_sign_hand_a_key_on() -> None:
     old = _make(2, "alice", "bob", "carol")
-    with pytest.raises(QuorumsealError, match="deals twice"):
+    with pytest.raises(QuorumsealError, match="as a dealer twice"):
         _plan(2, "dan", "erin", old=("alice", "alice"))
     for names in (("alice",), ("alice", "frank"), ("frank", "dan")):
-        with pytest.raises(QuorumsealError, match="it takes 2 holders"):
+        with pytest.raises(QuorumsealError, match="requires 2 of its current holders"):
             hand_on(old, _plan(2, "dan", "erin", old=names), "alice", AGENTS["alice"], RANDOM.randbytes)
-    with pytest.raises(QuorumsealError, match="frank is no holder"):
+    with pytest.raises(QuorumsealError, match="frank does not hold a share"):
         old.plan.number_of("frank")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Holders sign as RFC 9591 says, and only if they are enough."""
+"""Tests that FROST signing follows RFC 9591, and succeeds only with enough holders."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -35,7 +35,7 @@ def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
     shares = {int(number): _unhex(share) for number, share in VECTOR["shares"].items()}
     assert multiply_base(coefficients[0]) == key
     assert {number: evaluate(coefficients, number) for number in shares} == shares
-    holders = {int(number): each for number, each in VECTOR["holders"].items()}
+    holders = {int(number): values for number, values in VECTOR["holders"].items()}
     nonces = {}
     for number, expected in holders.items():
         drawn = iter((expected["hiding_randomness"], expected["binding_randomness"]))
@@ -45,7 +45,7 @@ def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
             expected["binding_nonce"],
         ]
         assert made.commitment.hex() == expected["hiding_commitment"] + expected["binding_commitment"]
-    signing = SigningRound(key, message, {number: each.commitment for number, each in nonces.items()})
+    signing = SigningRound(key, message, {number: pair.commitment for number, pair in nonces.items()})
     parts = {}
     for number, expected in holders.items():
         assert signing.binding_factor_input(number).hex() == expected["binding_factor_input"]
@@ -57,7 +57,7 @@ def test_every_value_of_the_vector_in_rfc_9591_is_ours() -> None:
 
 
 def check_random_ceremony(random: Random) -> None:
-    """Let holders sign, then one too few, and compare each part with the second implementation's."""
+    """Sign with enough holders and with one too few, and compare with the reference implementation."""
     needed = random.randint(2, 4)
     coefficients = [reduce_scalar(random.randbytes(64)) for _ in range(needed)]
     key, message = multiply_base(coefficients[0]), random.randbytes(random.randint(0, 99))
@@ -67,10 +67,10 @@ def check_random_ceremony(random: Random) -> None:
     for chosen in (signers, signers[: needed - 1]):
         nonces = {number: Nonces(shares[number], random.randbytes) for number in chosen}
         secrets = {
-            number: (reference_frost.number(each._secrets[0]), reference_frost.number(each._secrets[1]))
-            for number, each in nonces.items()
+            number: (reference_frost.number(pair._secrets[0]), reference_frost.number(pair._secrets[1]))
+            for number, pair in nonces.items()
         }
-        signing = SigningRound(key, message, {number: each.commitment for number, each in nonces.items()})
+        signing = SigningRound(key, message, {number: pair.commitment for number, pair in nonces.items()})
         parts = {number: signing.sign_share(number, shares[number], nonces[number]) for number in chosen}
         signature = signing.aggregate(parts)
         numbers = {number: reference_frost.number(shares[number]) for number in chosen}
@@ -98,7 +98,7 @@ def test_a_wrong_part_is_known_by_its_holder() -> None:
     shares = {number: evaluate(coefficients, number) for number in (1, 2)}
     nonces = {number: Nonces(share, random.randbytes) for number, share in shares.items()}
     signing = SigningRound(
-        multiply_base(coefficients[0]), b"m", {number: each.commitment for number, each in nonces.items()}
+        multiply_base(coefficients[0]), b"m", {number: pair.commitment for number, pair in nonces.items()}
     )
     part = signing.sign_share(1, shares[1], nonces[1])
     signing.check_signature_share(1, part, multiply_base(shares[1]))
@@ -114,14 +114,14 @@ def test_a_wrong_part_is_known_by_its_holder() -> None:
 def test_nonces_are_spent_once_whatever_becomes_of_the_part() -> None:
     share = reduce_scalar(bytes(range(64)))
     nonces, others = Nonces(share, Random(5).randbytes), Nonces(share, Random(6).randbytes)
-    with pytest.raises(QuorumsealError, match="other nonces"):
+    with pytest.raises(QuorumsealError, match="does not match this holder's nonces"):
         SigningRound(multiply_base(share), b"m", {1: others.commitment}).sign_share(1, share, nonces)
-    with pytest.raises(QuorumsealError, match="used before"):
+    with pytest.raises(QuorumsealError, match="already been used"):
         SigningRound(multiply_base(share), b"m", {1: nonces.commitment}).sign_share(1, share, nonces)
 
 
 def test_what_is_no_point_has_no_sum() -> None:
-    with pytest.raises(QuorumsealError, match="no points"):
+    with pytest.raises(QuorumsealError, match="not a point on"):
         add_points([b"\2" + bytes(31), b"\2" + bytes(31)])
 
 

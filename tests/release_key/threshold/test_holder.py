@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A hostile coordinator gets no part of a signature for what no whole quorum approved, and no share."""
+"""Tests that a malicious coordinator obtains neither key shares nor signatures of unapproved releases."""
 
 import os
 from collections.abc import Callable
@@ -32,7 +32,7 @@ OTHERS = Nonces(bytes(32), os.urandom).commitment
 def question_for(
     holder: KeyShareHolder, asked: Request, message: bytes, others: Any = (2, 3), **changes: Any
 ) -> PartialSignRequest:
-    """Return one for alice, who is the first holder."""
+    """Return a signing request for alice, who is the first holder."""
     own = NonceCommitment(number=1, commitment=holder.make_call(None).commitment or b"")
     signers = (own, *(NonceCommitment(number=other, commitment=OTHERS) for other in others))
     usual = PartialSignRequest(
@@ -55,18 +55,21 @@ def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
 @pytest.mark.parametrize(
     ("make", "said"),
     [
-        (lambda site: site.org.approve(site.org.ask(), "alice"), "does not stand"),
-        (lambda site: site.org.release(action="break-glass"), "does not stand"),
-        (lambda site: after(site, lambda: site.org.release(action="revoke")), "does not stand"),
-        (lambda site: after(site, lambda: site.org.release(action="hold")), "does not stand"),
-        (lambda site: site.org.release() and site.org.release(action="revoke"), "does not stand"),
+        (lambda site: site.org.approve(site.org.ask(), "alice"), "release is not valid"),
+        (lambda site: site.org.release(action="break-glass"), "release is not valid"),
+        (lambda site: after(site, lambda: site.org.release(action="revoke")), "release is not valid"),
+        (lambda site: after(site, lambda: site.org.release(action="hold")), "release is not valid"),
+        (lambda site: site.org.release() and site.org.release(action="revoke"), "release is not valid"),
         (lambda site: replace(site.org.release(), digest=FIRST_HEAD), "ceremony.unknown"),
         (
             lambda site: after(site, lambda: site.name_holders("alice bob carol", products="gadget")),
-            "not let",
+            "does not allow",
         ),
-        (lambda site: after(site, lambda: site.name_holders("alice bob dan")), "no holder any more"),
-        (lambda site: after(site, lambda: site.name_holders("alice bob carol dan", 4)), "enough holders"),
+        (
+            lambda site: after(site, lambda: site.name_holders("alice bob dan")),
+            "no longer a key share holder",
+        ),
+        (lambda site: after(site, lambda: site.name_holders("alice bob carol dan", 4)), "too few signers"),
     ],
 )
 def test_no_holder_signs_for_what_is_not_released_or_with_former_holders(
@@ -84,7 +87,7 @@ def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_tha
     assert signs(site, holder, asked)
     before = branch_of(site.org)
     site.org.release(action="revoke")
-    with pytest.raises(QuorumsealError, match="does not stand"):
+    with pytest.raises(QuorumsealError, match="release is not valid"):
         signs(site, holder, asked)
     site.laptops.link.org = before
     with pytest.raises(QuorumsealError) as raised:
@@ -111,14 +114,14 @@ def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_sh
 
 def test_no_holder_signs_by_a_log_that_stands_still(site: ThresholdHarness) -> None:
     later = datetime.now(UTC) + 3 * HOUR
-    with pytest.raises(QuorumsealError, match="stands still"):
+    with pytest.raises(QuorumsealError, match="no recent witnessed status"):
         signs(site, site.holder(now=lambda: later), site.org.release())
 
 
 def test_no_holder_signs_other_bytes_under_an_approved_release(site: ThresholdHarness) -> None:
     asked, other, holder = site.org.release(), site.org.release("2.0"), site.holder()
     for message in (b"", b"other bytes", bytes(64) + site.messages(asked)[0], site.messages(other)[-1]):
-        with pytest.raises(QuorumsealError, match="no such signature"):
+        with pytest.raises(QuorumsealError, match="does not belong to this release"):
             ask(holder, sign=question_for(holder, asked, message))
 
 
@@ -127,10 +130,10 @@ def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
     question = question_for(holder, asked, site.messages(asked)[0])
     assert ask(holder, sign=question).part
     second = replace(question, message=digest_of(site.messages(asked)[1]))
-    with pytest.raises(QuorumsealError, match="no share"):
+    with pytest.raises(QuorumsealError, match="no key share"):
         ask(holder, sign=second)
     holder.make_call(None)
-    with pytest.raises(QuorumsealError, match="other nonces"):
+    with pytest.raises(QuorumsealError, match="does not match this holder's nonces"):
         ask(holder, sign=second)
 
 
@@ -140,7 +143,7 @@ def test_a_machine_that_was_put_back_to_an_earlier_moment_does_not_sign(site: Th
     for moved in (2 * MINUTE, timedelta(seconds=-1)):
         question = question_for(holder, asked, site.messages(asked)[0])
         clock.append(clock[-1] + moved)
-        with pytest.raises(QuorumsealError, match="the clock has moved"):
+        with pytest.raises(QuorumsealError, match="the clock has changed"):
             ask(holder, sign=question)
 
 
@@ -148,8 +151,8 @@ def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: T
     asked, holder = site.org.release(), site.holder()
     message = site.messages(asked)[0]
     rows: tuple[dict[str, Any], ...] = (
-        *({"others": each} for each in ((2,), (2, 2), (2, 99), (1, 2, 3))),
-        {"signers": tuple(NonceCommitment(number=each, commitment=OTHERS) for each in (2, 3, 4))},
+        *({"others": numbers} for numbers in ((2,), (2, 2), (2, 99), (1, 2, 3))),
+        {"signers": tuple(NonceCommitment(number=number, commitment=OTHERS) for number in (2, 3, 4))},
         {"shares": FIRST_HEAD},
     )
     for changes in rows:
@@ -157,7 +160,7 @@ def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: T
             ask(holder, sign=question_for(holder, asked, message, **changes))
     question = question_for(holder, asked, message, (2,))
     identity = NonceCommitment(number=3, commitment=bytes([1]) + bytes(63))
-    with pytest.raises(QuorumsealError, match="no point"):
+    with pytest.raises(QuorumsealError, match="not a valid point"):
         ask(holder, sign=replace(question, signers=(*question.signers, identity)))
 
 
@@ -166,7 +169,7 @@ def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -
     for question in (b"", b"{}", b"[", b'{"sign":{}}', b'{"deal":null}', b'{"\\u001b[2J":1}', bytes(9 << 20)):
         assert answer_or_refuse(holder, question, said.append).to_json() == {"wrong_dealers": []}
     assert len(said) == 7
-    assert all(each.isprintable() for each in said)
+    assert all(text.isprintable() for text in said)
 
 
 def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHarness) -> None:
@@ -222,11 +225,11 @@ def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: Thresho
 def test_a_yes_to_handing_on_is_good_for_one_policy(site: ThresholdHarness) -> None:
     site.name_holders("alice bob carol rita")
     holder, params = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
-    with pytest.raises(QuorumsealError, match="not handed it on"):
+    with pytest.raises(QuorumsealError, match="not agreed to reshare"):
         ask(holder, deal=params)
     site.kept("alice").agree(site.org.state.policy, MADE)
     assert ask(holder, deal=params).dealing
-    with pytest.raises(QuorumsealError, match="other holders"):
+    with pytest.raises(QuorumsealError, match="different holders"):
         ask(holder, deal=replace(params, needed=2))
     site.name_holders("alice bob carol rita")
     assert ask(holder, agree=params).agrees is False

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator gets signatures while enough holders are honest, and names the others."""
+"""Tests that signing succeeds while enough holders are honest, and that failing holders are reported."""
 
 from concurrent.futures import Future
 
@@ -44,10 +44,10 @@ def order(site: ThresholdHarness, who: str = "alice carol", by: str = "alice") -
 @pytest.mark.parametrize(
     ("change", "said"),
     [
-        (lambda answer: replace(answer, part=bytes([1]) + bytes(31)), "alice: sent something wrong"),
-        (lambda answer: replace(answer, part=bytes([255]) * 32), "alice: sent something wrong"),
-        (lambda _: HolderResponse(wrong_dealers=("bob", "carol", "dan")), "alice: refused"),
-        (lambda _: None, "alice: no answer in time"),
+        (lambda answer: replace(answer, part=bytes([1]) + bytes(31)), "alice: agent sent invalid data"),
+        (lambda answer: replace(answer, part=bytes([255]) * 32), "alice: agent sent invalid data"),
+        (lambda _: HolderResponse(wrong_dealers=("bob", "carol", "dan")), "alice: agent refused"),
+        (lambda _: None, "alice: agent did not respond in time"),
     ],
 )
 def test_enough_holders_sign_and_the_others_are_named(
@@ -69,27 +69,27 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
     site.handlers[HOLDING](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
     with monkeypatch.context() as patch:
         patch.setattr(signing, "SIGNERS_SECONDS", 0)
-        with pytest.raises(QuorumsealError, match="carol and dan: no agent is running"):
+        with pytest.raises(QuorumsealError, match="carol and dan: agent is not running"):
             site.sign(asked)
     site.run("dan")
     site.sign(asked)
 
 
 def test_a_holder_whose_commitment_is_no_point_is_never_asked(site: ThresholdHarness) -> None:
-    with pytest.raises(QuorumsealError, match="no point"):
+    with pytest.raises(QuorumsealError, match="not a valid point"):
         site.call("alice", HOLDING, write_message(HolderPoll(shares=MADE.digest, commitment=bytes(64))))
 
 
 @pytest.mark.parametrize(
     ("change", "said"),
     [
-        (lambda answer: replace(answer, dealing=MADE.dealings[2]), "carol: sent something wrong"),
-        (lambda answer: replace(answer, confirmation=bytes(64)), "carol: sent something wrong"),
+        (lambda answer: replace(answer, dealing=MADE.dealings[2]), "carol: agent sent invalid data"),
+        (lambda answer: replace(answer, confirmation=bytes(64)), "carol: agent sent invalid data"),
         (
             lambda answer: answer if answer.dealing else HolderResponse(wrong_dealers=("alice", "bob")),
-            r"; alice: dealt",
+            r"; alice: agent sent an invalid share",
         ),
-        (lambda _: None, "carol: no answer in time"),
+        (lambda _: None, "carol: agent did not respond in time"),
     ],
 )
 def test_a_new_key_names_those_who_keep_it_from_being_made(
@@ -117,7 +117,7 @@ def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHar
     forged = replace(
         MADE, dealings=tuple(replace(contribution, proof=bytes(64)) for contribution in MADE.dealings)
     )
-    forged = replace(forged, confirmations=tuple(forged.confirm(agent_key(each)) for each in HOLDERS.split()))
+    forged = replace(forged, confirmations=tuple(forged.confirm(agent_key(name)) for name in HOLDERS.split()))
     site.run(
         "alice bob",
         {
@@ -135,7 +135,7 @@ def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHar
 def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares_back(
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """dan agrees and deals nothing; that must not stop it."""
+    """dan agrees to the reshare but never contributes, which must not block the reshare."""
     monkeypatch.setattr(key_manager, "RETRY_SECONDS", 0)
     asked = site.org.release()
     site.name_holders("alice bob carol rita")
@@ -144,7 +144,7 @@ def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares
     for name in ("alice", "dan"):
         site.kept(name).agree(site.org.state.policy, MADE)
     site.work_until(
-        lambda: "bob and carol: no release-key reshare yet" in site.troubles.get("new holders", "")
+        lambda: "bob and carol: no agreement to reshare yet" in site.troubles.get("new holders", "")
     )
     for name in ("bob", "carol"):
         site.kept(name).agree(site.org.state.policy, MADE)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real processes make a key in shares, sign with it, and hand it on; OpenSSH accepts what they sign."""
+"""Real processes create, use, and reshare a threshold key, and OpenSSH verifies the signatures."""
 
 import shutil
 import subprocess
@@ -38,7 +38,7 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
         assert team.run("carol", "release-key reshare --yes", ends=3).code == "shares.none"
         assert team.run("alice", "release-key reshare", ends=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
-            assert "Joining: carol (agent SHA256:" in team.run(name, "release-key reshare --yes").text
+            assert "New holders: carol (agent SHA256:" in team.run(name, "release-key reshare --yes").text
         while (team.machine("alice") / ".quorumseal" / "key-shares.json").exists():
             time.sleep(0.1)
         agents["alice"].terminate()
