@@ -201,9 +201,9 @@ def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: FakeRe
         {"os": "linux", "architecture": "amd64", "variant": f"v{n}"} for n in range(MAX_PLATFORMS + 1)
     )
     for listed, says in (
-        ([entry] * 2, "this one 2"),
+        ([entry] * 2, "but lists 2"),
         ([], "this one 0"),
-        ([{**entry, "platform": variant} for variant in variants], "this one 65"),
+        ([{**entry, "platform": variant} for variant in variants], "but lists 65"),
         ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
     ):
         small_image(index={"manifests": listed}).place(registry, "1.0")

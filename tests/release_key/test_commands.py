@@ -93,7 +93,7 @@ def test_create_says_what_it_lacks(run: Run) -> None:
     assert "Cannot create the directory" in run(f"{CREATE} --directory trust.json/below").text
     run(CREATE)
     Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organisation="other")))
-    assert "signs for acme already" in run(CREATE).text
+    assert "is already set up to sign for acme" in run(CREATE).text
 
 
 @pytest.mark.slow
