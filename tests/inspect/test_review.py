@@ -24,7 +24,7 @@ def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: 
     assert "--accept-warnings install-script,tests-failed --reason TEXT" in answer.err
     people.paste("alice", answer)
     shown = people.run("bob", "show widget@1.0").text
-    assert "despite" in shown
+    assert "(accepted 2 warnings)" in shown
     assert "postinstall: node setup.js" in shown
     assert "tls: rejects an expired certificate" in shown
 
