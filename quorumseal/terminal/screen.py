@@ -56,14 +56,20 @@ class Screen:
         self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
 
     def quote(
-        self, text: str, *, indent: str = GAP, mark: Severity | None = None, max_lines: int = MAX_QUOTED_LINES
+        self,
+        text: str,
+        *,
+        indent: str = GAP,
+        mark: Severity | None = None,
+        label: str = "",
+        max_lines: int = MAX_QUOTED_LINES,
     ) -> None:
         """Write untrusted text with a ``│`` at the start of each line, truncated after ``max_lines`` lines.
 
         Any ``│`` in the text itself is escaped. Readers can therefore always tell quoted text from
-        Quorumseal's own output.
+        Quorumseal's own output. Either a severity ``mark`` or a trusted ``label`` can precede the first line.
         """
-        lead = indent if mark is None else indent + GAP
+        lead = indent + (" " * len(label) if mark is None else GAP)
         width = max(self._style.width - len(lead) - len(_QUOTE_BAR), self._width // 3)
         paragraphs = text[: max_lines * width].strip("\n").split("\n")
         lines = [
@@ -71,7 +77,7 @@ class Screen:
         ]
         if len(lines) > max_lines or len(text) > max_lines * width:
             lines[max_lines:] = ["⟨… more⟩"]
-        first = indent if mark is None else f"{indent}{self._style.mark(mark)} "
+        first = indent + (label if mark is None else f"{self._style.mark(mark)} ")
         self._write((lead if number else first) + _QUOTE_BAR + line for number, line in enumerate(lines))
 
     def command(self, label: str, command: str) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal approve``."""
+"""Implements ``quorumseal approve``, which reviews a request and signs an approval."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -10,27 +10,27 @@ from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_review
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import CommandContext, open_context
-from signer_agent.releases.last_reviewed import check_is_last_shown, forget_shown, remember_shown
+from signer_agent.releases.last_reviewed import check_is_last_reviewed, forget_reviewed, remember_reviewed
 from signer_agent.releases.release_argument import (
     ReleaseId,
     RequestIdOption,
     add_request_option,
+    describe_request,
     parse_release,
     request_option,
-    subject_words,
 )
 from signer_agent.review.approval import (
     ApprovalOptions,
     ConsentOptions,
     add_consent_options,
-    approval_words,
     approved_roles,
     check_may_approve,
-    despite_words,
+    confirm_checks,
+    describe_accepted_warnings,
+    describe_approval,
     draft_approval,
     obtain_consent,
     sign_approval,
-    state_checks,
 )
 from signer_agent.review.local_artifacts import (
     ArtifactSources,
@@ -38,17 +38,20 @@ from signer_agent.review.local_artifacts import (
     add_file_options,
     check_approvable,
 )
-from signer_agent.review.review import private_directory, review_case
+from signer_agent.review.review import private_directory, review_ceremony
 
 ABOUT: Final = """\
-Hash your own copies of a release's files, show what is asked, and sign your
-yes. Files that you do not name are looked for in the directory "artifacts" of
-your settings, then in the present one.
+Review a request and sign your approval. Quorumseal compares your own copies of
+the release files with the hashes in the request. It looks for files that you
+do not specify in the directory from your "artifacts" setting, and then in the
+current directory.
 
   quorumseal approve widget@1.0 widget.tar.gz
-  quorumseal approve --reapprove     renew your approvals after a policy change,
-                                 and approve the releases that a revoked key
-                                 made void"""
+
+To renew your approvals after a policy change, or to reapprove releases that
+became invalid because a key was revoked:
+
+  quorumseal approve --reapprove"""
 
 
 class Options(AgentOptions, ConsentOptions, FileOptions, RequestIdOption):
@@ -59,23 +62,25 @@ class Options(AgentOptions, ConsentOptions, FileOptions, RequestIdOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("release", nargs="?", metavar="RELEASE", help="PRODUCT@VERSION")
+    add = parser.add_argument
+    add("release", nargs="?", metavar="RELEASE", help="the release, as PRODUCT@VERSION")
     add_file_options(parser)
-    parser.add_argument("--reapprove", action="store_true", help="approve resumed requests and void releases")
+    add("--reapprove", action="store_true", help="approve all resumed requests and invalidated releases")
     add_request_option(parser)
-    add_consent_options(parser, why="what colleagues and auditors should know")
+    add_consent_options(parser, reason_help="a comment for other signers and auditors")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
-    approval_options, words = (
+    approval_options, arguments = (
         ApprovalOptions.of(options),
         [*filter(None, [options.release]), *options.files],
     )
     if options.reapprove and options.request is not None:
-        raise UserFacingError("usage.arguments", "--reapprove means many requests", "Leave out --request.")
-    release = None if options.reapprove else parse_release(words.pop(0) if words else "")
-    sources = ArtifactSources(paths=tuple(words), download=options.download, may_ask=not approval_options.yes)
+        reason = "--reapprove cannot be combined with --request, because it applies to all affected requests"
+        raise UserFacingError("usage.arguments", reason, "Omit one of the two options.")
+    release = None if options.reapprove else parse_release(arguments.pop(0) if arguments else "")
+    sources = ArtifactSources(paths=tuple(arguments), download=options.download, may_ask=not options.yes)
     with open_context(options) as context, private_directory() as directory:
         if release is not None:
             return _approve(context, release, options.request, sources, approval_options, directory)
@@ -93,7 +98,7 @@ def _approve(
     directory: str,
 ) -> int:
     agent, ceremony_state = context.agent, context.choose(release, prefix)
-    request, subject = ceremony_state.request, subject_words(ceremony_state.request)
+    request, subject = ceremony_state.request, describe_request(ceremony_state.request)
     approved = approved_roles(agent, request)
     if (
         approved
@@ -105,18 +110,19 @@ def _approve(
     draft = draft_approval(agent, request, approval_options)
     check_may_approve(agent, draft, request)
     if approval_options.yes and prefix is None:
-        check_is_last_shown(context, request)
+        check_is_last_reviewed(context, request)
 
-    review = review_case(agent, ceremony_state, sources, directory)
+    review = review_ceremony(agent, ceremony_state, sources, directory)
     draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
-    remember_shown(context, request)
+    remember_reviewed(context, request)
     which = "" if prefix is None else f" {request_option(request)}"
-    check_approvable(review.files, context.command(f"reject {release.word}{which} --reason TEXT"))
-    draft, despite = state_checks(context, draft, review, approval_options), despite_words(review.warnings)
-    why = obtain_consent(
-        context, f"Approve {subject}{approval_words([draft])}{despite}?", review, approval_options
+    check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
+    draft = confirm_checks(context, draft, review, approval_options)
+    comment = obtain_consent(
+        context, f"Approve {subject}{describe_approval([draft])}?", review, approval_options
     )
 
-    sign_approval(agent, draft, review, why)
-    forget_shown(context, request)
-    return context.finish(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})
+    sign_approval(agent, draft, review, comment)
+    forget_reviewed(context, request)
+    result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return context.finish(release, result, {"findings": plain(review.findings)})

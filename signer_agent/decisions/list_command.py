@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal list``."""
+"""Implements ``quorumseal list``, which lists open requests and recent releases."""
 
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Sequence
@@ -22,10 +22,11 @@ from signer_agent.releases.release_argument import ReleaseId, request_option
 from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
-List releases: those that wait for you, those that wait for others, and then
-the newest. Without the coordinator, it shows what this machine knows."""
+List releases. Releases that need your approval come first, followed by those
+that are waiting for other people, and then the most recent ones. If the
+coordinator is unreachable, the list comes from your local copy of the log."""
 
-_USUAL_LIMIT: Final = 15
+_DEFAULT_LIMIT: Final = 15
 
 
 class Options(AgentOptions):
@@ -36,8 +37,9 @@ class Options(AgentOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("product", type=read_name, nargs="?", metavar="PRODUCT", help="only its releases")
-    parser.add_argument("--limit", type=_read_limit, default=_USUAL_LIMIT, metavar="N", help="how many")
+    add = parser.add_argument
+    add("product", type=read_name, nargs="?", metavar="PRODUCT", help="list only this product's releases")
+    add("--limit", type=_read_limit, default=_DEFAULT_LIMIT, metavar="N", help="list at most N releases")
     add_agent_options(parser)
 
 
@@ -59,34 +61,36 @@ def run(options: Options) -> int:
             _draw(context, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
             if context.agent.state.policy.expires <= now():
                 context.screen.say(Severity.CRITICAL, "The policy has expired, so nothing can be released.")
-                context.screen.command("The root must renew it:", context.command("policy edit --renew"))
+                label = "A policy administrator must renew it by running:"
+                context.screen.command(label, context.command("policy edit --renew"))
     return ExitCode.DONE
 
 
 def _order_releases(context: CommandContext, product: str | None, count: int) -> list[ReleaseId]:
-    """Its cost follows what is open and what is shown, never the length of the log."""
+    """Return the releases with open requests, most urgent first, followed by the ``count`` newest releases.
+
+    The running time depends on the number of open requests and on ``count``, not on the size of the log.
+    """
     state = context.agent.state
     newest = newest_releases(context.agent.history, count, product=product)
     if product and not newest and not any(product in rule.products for rule in state.policy.rules):
-        command = context.command("policy show")
-        raise UserFacingError(
-            "usage.arguments", f"There is no product {product}", "See which:", command=command
-        )
-    waiting = [each for each in state.open_ceremonies.values() if product in (None, each.request.product)]
+        reason, command = f"There is no product named {product}", context.command("policy show")
+        raise UserFacingError("usage.arguments", reason, "To see the products, run:", command=command)
+    waiting = [item for item in state.open_ceremonies.values() if product in (None, item.request.product)]
     waiting.sort(
         key=lambda ceremony_state: (
             not any(
                 context.name in role_tally.awaited
                 for role_tally in tally_of(ceremony_state.ceremony, state.blocked).seats
             ),
-            ceremony_state.request.action.releases
-            and not ceremony_state.request.action.is_temporary,  # emergencies first
+            # Revocations, holds, and break-glass releases sort before regular releases.
+            ceremony_state.request.action.releases and not ceremony_state.request.action.is_temporary,
             ceremony_state.deadline,
         )
     )
     releases = [
         *(ReleaseId.of(state.request) for state in waiting),
-        *(ReleaseId(*each[1:]) for each in newest),
+        *(ReleaseId(*release[1:]) for release in newest),
     ]
     return list(dict.fromkeys(releases))
 
@@ -105,37 +109,40 @@ def _draw(
     if to_renew:
         screen.say(Severity.WAITING, f"After a policy change, you can renew {to_renew:,} of your approvals.")
     if len(mine) > to_renew:
-        screen.say(Severity.WAITING, f"{count_text(len(mine), 'release waits', 'releases wait')} for you.")
+        count = count_text(len(mine), "release is", "releases are")
+        screen.say(Severity.WAITING, f"{count} waiting for your approval.")
     elif not (to_resume or to_renew):
-        screen.say(
-            Severity.FACT, "Nothing waits for you." if records else "Nobody has asked for a release yet."
+        summary = (
+            "No releases are waiting for your approval." if records else "No one has requested a release yet."
         )
+        screen.say(Severity.FACT, summary)
     if not records:
         return
     screen.line()
     draw_list(screen, records, context.viewer)
     screen.line()
     if has_more:
-        screen.line("There are more: --limit says how many to list.")
+        screen.line("There are more releases. To see them, increase --limit.")
     release = ReleaseId(records[0].product, records[0].version)
     still_open = [request for request in records[0].requests if request.is_open]
     awaiting = next((request.digest for request in still_open if context.name in request.awaits), None)
     if to_resume:
-        screen.command("Resume all of your requests:", context.command("request --reapprove"))
+        screen.command("To resume all of your requests:", context.command("request --reapprove"))
     elif to_renew:
-        screen.command("Renew all of your approvals:", context.command("approve --reapprove"))
+        screen.command("To renew all of your approvals:", context.command("approve --reapprove"))
     elif awaiting is None:
-        screen.command("More about one:", context.command(f"show {release.word}"))
+        screen.command("To see the details of a release:", context.command(f"show {release.argument}"))
     else:
         which = (
             f" {request_option(context.agent.state.open_ceremonies[awaiting].request)}"
             if len(still_open) > 1
             else ""
         )
-        screen.command("Look at the first:", context.command(f"review {release.word}{which}"))
+        label = "To review it:" if len(records) == 1 else "To review the first one:"
+        screen.command(label, context.command(f"review {release.argument}{which}"))
 
 
 def _read_limit(text: str) -> int:
     if not (text.isascii() and text.isdigit() and 0 < len(text) < 10 and int(text)):
-        raise ArgumentTypeError("write a number from 1 on")
+        raise ArgumentTypeError("expected a whole number of at least 1")
     return int(text)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal reject``."""
+"""Implements ``quorumseal reject``, which rejects or vetoes a request."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -10,8 +10,9 @@ from signer_agent.review.rejection import reject
 from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
-Sign your no. It is final, and takes back a yes of yours. If your role has a
-veto, it ends the request: also a break-glass that has its approvals.
+Reject a request. A rejection is final, and it withdraws any approval that you
+gave to the same request. If your role has a veto, your rejection ends the
+request, even if it is a break-glass release that already has its approvals.
 
   quorumseal reject widget@1.0 --reason 'The migration loses rows.'"""
 
@@ -24,7 +25,8 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    help_text = "why you reject the request (visible to all signers and auditors)"
+    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help=help_text)
     add_statement_options(parser)
 
 

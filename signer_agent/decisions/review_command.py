@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal review``."""
+"""Implements ``quorumseal review``, which shows the findings for a request without signing anything."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -14,7 +14,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.command_context import open_context
-from signer_agent.releases.last_reviewed import remember_shown
+from signer_agent.releases.last_reviewed import remember_reviewed
 from signer_agent.releases.release_argument import (
     ReleaseArgument,
     ReleaseId,
@@ -31,13 +31,15 @@ from signer_agent.review.local_artifacts import (
     FileOptions,
     add_file_options,
 )
-from signer_agent.review.review import UNREADABLE, Review, private_directory, review_case
+from signer_agent.review.review import UNREADABLE, Review, private_directory, review_ceremony
 
 ABOUT: Final = """\
-Show what approve would show, and sign nothing.
+Review a request without signing it. This shows the same findings as
+"quorumseal approve". Add --diff to also see the lines that changed since the
+previous release.
 
   quorumseal review widget@1.0 widget.tar.gz
-  quorumseal review widget@1.0 --diff     first the lines that changed"""
+  quorumseal review widget@1.0 --diff"""
 
 
 class Options(AgentOptions, ReleaseArgument, FileOptions, DiffOptions, RequestIdOption):
@@ -58,26 +60,21 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    release, sources = (
-        options.release,
-        ArtifactSources(paths=tuple(options.files), download=options.download),
-    )
+    release, sources = options.release, ArtifactSources(paths=tuple(options.files), download=options.download)
     with open_context(options, needs_coordinator=False) as context, private_directory() as directory:
         ceremony_state, screen = context.choose(release, options.request), context.screen
-        review, record = (
-            review_case(context.agent, ceremony_state, sources, directory),
-            context.record(release),
-        )
+        review = review_ceremony(context.agent, ceremony_state, sources, directory)
+        record = context.record(release)
         evidence = read_evidence(context.agent, ceremony_state)
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
         if ceremony_state.ending is None:
-            remember_shown(context, ceremony_state.request)
+            remember_reviewed(context, ceremony_state.request)
         wants_diff, diff = options.diff or options.html or options.repository is not None, None
         if wants_diff:
-            from signer_agent.review.diff import show_change
+            from signer_agent.review.diff import show_release_diff
 
-            diff = show_change(
+            diff = show_release_diff(
                 context, review, as_page=options.html, as_json=context.as_json, source=options.repository
             )
         if context.as_json:
@@ -93,10 +90,8 @@ def run(options: Options) -> int:
 
         draw_review(screen, record, context.viewer, ceremony_state.request.digest, review.findings)
         if options.evidence_to is not None:
-            screen.say(
-                Severity.FACT,
-                f"{shell_quote(options.evidence_to)} has {count_text(len(evidence), 'file')}.",
-            )
+            saved = count_text(len(evidence), "evidence file")
+            screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")
         if (
             ceremony_state.ending is not None
             or context.name not in record.request(ceremony_state.request.digest).awaits
@@ -105,37 +100,31 @@ def run(options: Options) -> int:
             return ExitCode.DONE
         screen.line()
         if evidence and options.evidence_to is None:
-            screen.command("Read the evidence:", context.again(f"--evidence-to evidence-{release.version}"))
-        if review.has_change and not wants_diff:
-            screen.command("Read the change:", context.again("--diff"))
-        label, words = _next_step(review, sources, is_named=options.request is not None)
-        screen.command(label, context.command(words))
+            screen.command(
+                "To save the evidence:", context.repeat_command(f"--evidence-to evidence-{release.version}")
+            )
+        if review.has_diff and not wants_diff:
+            screen.command("To view the diff:", context.repeat_command("--diff"))
+        label, arguments = _next_step(review, sources, is_named=options.request is not None)
+        screen.command(label, context.command(arguments))
     return ExitCode.DONE
 
 
 def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str]:
-    """Recommend no approval that would be refused."""
+    """Return the label and arguments of the next command, without suggesting an approval that would fail."""
     request, codes = review.request, {finding.code for finding in review.warnings}
-    which = ReleaseId.of(request).word + (f" {request_option(request)}" if is_named else "")
+    which = ReleaseId.of(request).argument + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
-        return "Upgrade Quorumseal, and then review it again:", f"review {which}"
+        return "Upgrade Quorumseal, and then review the request again:", f"review {which}"
+    if review.job_error and review.job_error.code == "job.token":
+        return "To reject the request:", f"reject {which} --reason TEXT"
     if review.job_error:
-        is_final = review.job_error.code == "job.token"
-        return (
-            ("Reject it:", f"reject {which} --reason TEXT")
-            if is_final
-            else ("Once it can be checked:", f"review {which}")
-        )
+        return "When the CI job's token can be verified, review the request again:", f"review {which}"
     if OTHER_BYTES in codes:
-        return "If your copy is the right one:", f"reject {which} --reason TEXT"
+        return "If your copy is correct, reject the request:", f"reject {which} --reason TEXT"
     if FILES_MISSING in codes and all(subject.uri for subject in request.artifacts):
-        return "Once you can read the registry:", f"review {which}"
+        return "When you can access the registry, review the request again:", f"review {which}"
     if FILES_MISSING in codes:
-        return "Name your copies:", f"review {which} FILE"
-    words = [
-        "approve",
-        which,
-        *map(shell_quote, sources.paths),
-        *(["--download"] if sources.download else []),
-    ]
-    return "Approve it, or reject:", " ".join(words)
+        return "To check your copies of the files:", f"review {which} FILE"
+    arguments = [*map(shell_quote, sources.paths), *(["--download"] if sources.download else [])]
+    return "To approve the request:", " ".join(["approve", which, *arguments])

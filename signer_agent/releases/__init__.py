@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Following a release: ``show``, ``wait``, ``fetch`` and ``submit``, and what all commands about one share.
+"""Implements ``show``, ``wait``, ``fetch``, and ``submit``, and the helpers that all release commands share.
 
-All work at a ``context``, and find what is meant by the ``release_argument``.  Screens are drawn from the
-release's record, in ``quorumseal.terminal``.
+Every release command runs in a ``command_context.CommandContext``, which combines the signer's agent with
+the command's output, and uses ``release_argument`` to work out which request the user means.
+``release_history`` looks up a product's other releases, ``last_reviewed`` remembers which request the signer
+last saw, and ``bundle_download`` downloads and verifies bundles and status files.
+
+The screens themselves are drawn by ``quorumseal.terminal``.
 """

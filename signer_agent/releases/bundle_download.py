@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A bundle and a status file from the coordinator, believed only as far as the replica agrees."""
+"""Downloads bundles and status files from the coordinator, and verifies them against the agent's own log.
+
+This prevents a malicious coordinator from serving a status file that omits a known revocation, or a bundle
+from a different version of the log (a split view).
+"""
 
 import time
 from contextlib import suppress
@@ -28,27 +32,30 @@ _PAUSE_SECONDS: Final = 0.2
 def fetch_published(
     agent: Agent, ceremony_state: CeremonyState | None
 ) -> tuple[PublishedRelease, VerifiedStatus]:
-    """Return the status file, and the bundle of a case that stands."""
+    """Download and verify the status file and, if an approved request is given, that request's bundle."""
     known = agent.state
     request = ceremony_state.request.digest if ceremony_state else None
     published = _wait_for_add_ons(agent, request)
-    since = agent.sync()  # the status may be newer than what was known, but must be of this very log
+    # The status file can be newer than the local log. Sync again to check that it is from the same log.
+    since = agent.sync()
     try:
         status = open_status(published.status, agent.trust)
         check_status(status, known, since, agent.history)
         if ceremony_state is not None:
             _check_bundle(agent, published.bundle, ceremony_state, status)
     except QuorumsealError as error:
-        reason = f"What the coordinator sent does not hold ({error.code}), so nothing was written"
+        reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.answer"
-        raise UserFacingError(code, reason, "Try again; if it stays so, tell its operator.") from None
+        raise UserFacingError(
+            code, reason, "Try again. If the error persists, notify the operator."
+        ) from None
     return published, status
 
 
 def bring_status(agent: Agent) -> str | None:
-    """Put a status file that says all that this agent knows into its home, if there is one to be had.
+    """Try to save an up-to-date status file in the agent home directory, and return its path or None.
 
-    What was signed counts all the same, so no failure here is the command's.
+    Errors are ignored, because the statement that the command signed takes effect without this download.
     """
     if agent.is_air_gapped:
         return None
@@ -71,20 +78,28 @@ def _wait_for_add_ons(agent: Agent, request: str | None) -> PublishedRelease:
 
 
 def check_status(status: VerifiedStatus, known: LogState, since: LogState, history: LogHistory) -> None:
-    """Refuse a status that says less than was known before it was asked for, or what the log does not."""
+    """Raise an error if a status file is stale, or does not belong to the agent's copy of the log.
+
+    Args:
+        status: The downloaded status file.
+        known: The state of the log before the download. The status file must be at least this recent.
+        since: The state of the log after the download, which must include the status file's latest entry.
+        history: The agent's copy of the log.
+    """
     head = status.heads[-1]
     is_own = head in since.inherited.places or bool(history.find(index_keys.head(head)))
     require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
     if witnessed := find_witnessed_status(known, history):
         is_as_new = witnessed.entry.policy in status.policy.lineage
         require(is_as_new and any(map(witnessed.entry.holds_head, status.heads)), "status.stale")
-    if status.policy.digest == known.policy.digest:  # then it can prove those that no witness has seen
+    # Under the same policy, a status file can also include revocations that no witness has cosigned yet.
+    if status.policy.digest == known.policy.digest:
         require(
-            set(filter(_is_running, revocations_of(known, history))) <= status.revocations, "status.stale"
+            set(filter(_is_in_effect, revocations_of(known, history))) <= status.revocations, "status.stale"
         )
 
 
-def _is_running(outcome: Outcome) -> bool:
+def _is_in_effect(outcome: Outcome) -> bool:
     return outcome.revocation is not None and outcome.revocation.holds_at(now())
 
 

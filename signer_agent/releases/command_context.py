@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An agent, and whoever sits before it: what they typed, and where their answers go."""
+"""Provides the context in which release commands run: the agent, the user's options, and the output."""
 
 import sys
 from argparse import ArgumentParser
@@ -24,8 +24,8 @@ from signer_agent.releases.release_argument import (
     ReleaseId,
     RequestIdOption,
     add_request_option,
-    named_by,
-    only_one,
+    select_by_prefix,
+    select_only_request,
 )
 
 STATE_CODES: Final = {
@@ -49,7 +49,15 @@ _ENDED_CODES: Final = {
 
 
 class CommandContext:
-    """What all commands about releases share."""
+    """The state and helper methods that all release commands share.
+
+    Attributes:
+        agent: The signer's agent.
+        name: The signer's name.
+        as_json: Whether ``--json`` was given.
+        screen: The output for people. With ``--json``, it is standard error instead of standard output.
+        viewer: The signer's name and the options to repeat in suggested commands.
+    """
 
     def __init__(self, agent: Agent, options: AgentOptions) -> None:
         self.agent, self.name = agent, agent.settings.name
@@ -66,59 +74,71 @@ class CommandContext:
 
     @property
     def is_current(self) -> bool:
-        """Whether the coordinator has just said that the replica has all."""
+        """Whether the agent's copy of the log has just been synchronized with the coordinator."""
         return self.agent.stale is None and not self.agent.is_air_gapped
 
-    def command(self, words: str) -> str:
-        return f"quorumseal {words}{self.viewer.options}"
+    def command(self, arguments: str) -> str:
+        """Return a complete command to suggest, including options such as ``--home`` that the user gave."""
+        return f"quorumseal {arguments}{self.viewer.options}"
 
-    def again(self, options: str) -> str:
-        """Return the command that was typed, with more options."""
+    def repeat_command(self, options: str) -> str:
+        """Return the command that the user typed, with additional options."""
         end = self._typed.index("--") if "--" in self._typed else len(self._typed)
-        words = [*map(shell_quote, self._typed)]
-        return " ".join(["quorumseal", *words[:end], options, *words[end:]])
+        arguments = [*map(shell_quote, self._typed)]
+        return " ".join(["quorumseal", *arguments[:end], options, *arguments[end:]])
 
-    def cases(self, release: ReleaseId) -> list[CeremonyState]:
-        """Return all requests about a release, the oldest first; refuse if there is none."""
-        if cases := cases_of(self.agent.history, *release):
-            return cases
-        reason = f"Nobody has asked for {release}"
-        raise UserFacingError("release.unknown", reason, "See what there is:", command=self.command("list"))
+    def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
+        """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
+        if ceremonies := cases_of(self.agent.history, *release):
+            return ceremonies
+        reason, command = f"No one has requested {release}", self.command("list")
+        raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
 
     def choose(self, release: ReleaseId, prefix: str | None, *, prefer_own: bool = False) -> CeremonyState:
-        """Return the request that is named, or the only one that is open, or the last of those that ended."""
-        cases = self.cases(release)
+        """Return the request for a release that the user means, or raise an error if that is ambiguous.
+
+        This is the request whose digest starts with ``prefix``, if one is given. Otherwise, it is the only
+        open request or, if none is open, the request that ended last. With ``prefer_own``, the signer's own
+        open requests take priority over other people's.
+        """
+        ceremonies = self.ceremonies(release)
         if prefix is not None:
-            return named_by(cases, prefix)
-        still_open = [state for state in cases if state.ending is None]
+            return select_by_prefix(ceremonies, prefix)
+        still_open = [state for state in ceremonies if state.ending is None]
         if not still_open:
-            return max(cases, key=lambda ceremony_state: ceremony_state.chain[-1].position)
+            return max(ceremonies, key=lambda ceremony_state: ceremony_state.chain[-1].position)
         own = [state for state in still_open if prefer_own and self.name in state.request.requesters]
-        return only_one(own or still_open)
+        return select_only_request(own or still_open)
 
     def check_open(self, ceremony_state: CeremonyState) -> None:
+        """Raise an error that explains how a request ended, unless the request is still open."""
         if ceremony_state.ending is not None:
             release = ReleaseId.of(ceremony_state.request)
             record = self.record(release)
             _, ended = request_line(record, record.request(ceremony_state.request.digest), self.viewer)
-            show = self.command(f"show {release.word}")
-            reason = f"{ended}, so nothing was signed"
-            raise UserFacingError(
-                _ENDED_CODES[ceremony_state.ending], reason, "See how it stands:", command=show
-            )
+            reason, show = f"{ended} Nothing was signed", self.command(f"show {release.argument}")
+            code = _ENDED_CODES[ceremony_state.ending]
+            raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
 
     def record(self, release: ReleaseId) -> ReleaseRecord:
-        return self.agent.record(self.cases(release))
+        """Build the current release record from the agent's copy of the log."""
+        return self.agent.record(self.ceremonies(release))
 
     def finish(self, release: ReleaseId, done: str, more: Mapping[str, object] | None = None) -> int:
-        """Say what was signed, and how the release stands now."""
+        """Print the result of a command and the release's new status, and return the exit code for success.
+
+        Args:
+            release: The release that the command applied to.
+            done: A sentence that says what was signed.
+            more: Additional fields for the JSON output.
+        """
         is_known = bool(cases_of(self.agent.history, *release))
         record = self.record(release) if is_known else None
         if self.as_json:
             print_json({"done": True, "record": plain(record), **(more or {})})
             return ExitCode.DONE
         self.screen.say(Severity.PROVED, done)
-        if not self.tell_of_transfer() and record is not None:
+        if not self.explain_transfer_file() and record is not None:
             draw_verdict(self.screen, record, self.viewer)
             if record.is_stopped:
                 self._draw_after_stop(record)
@@ -134,19 +154,23 @@ class CommandContext:
             self.screen.say(Severity.WARNING, stale)
         draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
         if state.blocked - {key.id for key in state.policy.revoked_keys}:
-            label = "Consumers still trust blocked keys. After their owner has joined, or now:"
+            label = "Users still trust the blocked keys. To revoke them, now or after their owner rejoins:"
             self.screen.command(label, self.command("policy sign --since TIME"))
 
-    def tell_of_transfer(self) -> bool:
-        """If what was signed lies in a transfer file, say how it goes on."""
+    def explain_transfer_file(self) -> bool:
+        """If the signed statements were written to a transfer file, say how to submit it and return True."""
         if self._out is not None:
-            self.screen.command("It counts once it is sent:", f"quorumseal submit {shell_quote(self._out)}")
+            label = "This takes effect only after the transfer file is submitted from a connected computer:"
+            self.screen.command(label, f"quorumseal submit {shell_quote(self._out)}")
         return self._out is not None
 
 
 @contextmanager
 def open_context(options: AgentOptions, *, needs_coordinator: bool = True) -> Iterator[CommandContext]:
-    """Yield a context whose replica is up to date; if it need not be, a warning says when it is not."""
+    """Open the agent, synchronize its copy of the log, and yield a context for a command.
+
+    If ``needs_coordinator`` is false, an unreachable coordinator causes a warning instead of an error.
+    """
     with open_agent(options) as agent:
         if needs_coordinator:
             agent.sync()
@@ -160,7 +184,7 @@ class StatementOptions(AgentOptions, ReleaseArgument, RequestIdOption, YesOption
 
 
 def add_statement_options(parser: ArgumentParser) -> None:
-    """Add those of a command that signs something about one request."""
+    """Add the options that every command that signs a statement about one request accepts."""
     add_request_option(parser)
     add_yes_option(parser)
     add_agent_options(parser)

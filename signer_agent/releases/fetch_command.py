@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal fetch``."""
+"""Implements ``quorumseal fetch``, which downloads a bundle or the status file, or exports the log."""
 
 import os
 from argparse import ArgumentParser
@@ -28,16 +28,22 @@ from signer_agent.offline_transfer import write_copy
 from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
-from signer_agent.releases.release_history import released_as
+from signer_agent.releases.release_history import approved_releases
 from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
-Get what consumers need beside a release's files: its bundle, and the status
-file. Both are verified before they are written.
+Download a release's bundle and the status file, which your users need to
+verify the release. Both files are verified before they are saved.
 
   quorumseal fetch widget@1.0 --to dist
-  quorumseal fetch --status          only the status file, after a revocation
-  quorumseal fetch --log FILE        for an air-gapped signer, or an auditor"""
+
+To download only the status file, for example after a revocation:
+
+  quorumseal fetch --status
+
+To export a copy of the log for an air-gapped signer or an auditor:
+
+  quorumseal fetch --log FILE"""
 
 _MAX_NAMED_FILES: Final = 3
 
@@ -53,19 +59,17 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
-    parser.add_argument(
-        "--to", default="", metavar="DIR", help="the directory to write in (default: this one)"
-    )
-    parser.add_argument("--status", action="store_true", help="get only the status file")
-    parser.add_argument("--log", metavar="FILE", help="write this machine's copy of the log")
+    add = parser.add_argument
+    add("--to", default="", metavar="DIR", help="save the files in DIR (default: the current directory)")
+    add("--status", action="store_true", help="download only the status file")
+    add("--log", metavar="FILE", help="export this computer's copy of the log to FILE")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
     if (options.release is not None) + options.status + (options.log is not None) != 1:
-        raise UserFacingError(
-            "usage.arguments", "Say what to fetch", "Name one of: a release, --status, --log FILE."
-        )
+        next_step = "Specify exactly one of the following: a release, --status, or --log FILE."
+        raise UserFacingError("usage.arguments", "Cannot determine what to fetch", next_step)
     with open_agent(options) as agent:
         context = CommandContext(agent, options)
         if options.log is not None:
@@ -88,18 +92,16 @@ def _fetch_log(context: CommandContext, path: str) -> None:
             {"done": True, "log": path, "entries": state.size if state else 0, "current": context.is_current}
         )
         return
+    screen, label = context.screen, "Copy the file to the air-gapped computer, and run this command there:"
     if state is None:
-        context.screen.say(
-            Severity.WAITING, f"{shell_quote(path)} has what is proposed so far: there is no log yet."
+        screen.say(
+            Severity.WAITING, f"There is no log yet. Exported the initial setup to {shell_quote(path)}."
         )
-        context.screen.command(
-            "On an air-gapped machine:", f"quorumseal join --from {name} --out signed.transfer"
-        )
+        screen.command(label, f"quorumseal join --from {name} --out signed.transfer")
         return
-    context.screen.say(
-        Severity.PROVED, f"{shell_quote(path)} has the log up to {time_text(state.witness_state.at)}."
-    )
-    context.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
+    as_of = time_text(state.witness_state.at)
+    screen.say(Severity.PROVED, f"Exported the log as of {as_of} to {shell_quote(path)}.")
+    screen.command(label, f"quorumseal list --from {name}")
 
 
 def _fetch_status(context: CommandContext, directory: str) -> None:
@@ -108,22 +110,24 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
     if context.as_json:
         print_json({"done": True, "status": path})
         return
-    context.screen.say(Severity.PROVED, f"{shell_quote(path)} is the status as of {time_text(status.as_of)}.")
-    context.screen.add("Put it where consumers get your releases.")
+    as_of = time_text(status.as_of)
+    context.screen.say(
+        Severity.PROVED, f"Downloaded and verified {shell_quote(path)}, current as of {as_of}."
+    )
+    context.screen.add("Publish this file where your users download your releases.")
 
 
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
-    ceremony_state = _find_standing(context, release)
+    ceremony_state = _find_valid_release(context, release)
     published, _ = fetch_published(context.agent, ceremony_state)
-    # The status first, and the name is ours: a bundle never lies there with an older status.
+    # Write the status file first, so that a new bundle is never in a directory with an older status file.
+    # The bundle's file name is computed locally, because a name from the coordinator would be untrusted.
     status, bundle = _write(
         directory, {STATUS_NAME: published.status, bundle_name(ceremony_state): published.bundle}
     )
-    beside = write_beside(directory, ceremony_state.release, published.beside)
-    record, (has_files, command) = (
-        context.record(release),
-        _verify_command(context, ceremony_state, directory, bundle, status),
-    )
+    sidecars = write_beside(directory, ceremony_state.release, published.beside)
+    record = context.record(release)
+    has_files, command = _verify_command(context, ceremony_state, directory, bundle, status)
     if context.as_json:
         print_json(
             {
@@ -131,58 +135,52 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
                 "record": plain(record),
                 "bundle": bundle,
                 "status": status,
-                "beside": beside,
+                "beside": sidecars,
                 "undelivered": plain(published.undelivered),
                 "verify": command,
             }
         )
         return
-    context.screen.say(
-        Severity.PROVED, f"Fetched and verified {shell_quote(bundle)} and {shell_quote(status)}."
-    )
+    screen = context.screen
+    screen.say(Severity.PROVED, f"Downloaded and verified {shell_quote(bundle)} and {shell_quote(status)}.")
     if (verdict := verdict_line(record, context.viewer))[0] is not Severity.PROVED:
-        context.screen.say(*verdict)
-    if beside:
-        context.screen.say(
-            Severity.FACT, f"For other tools to check: {names_text([*map(shell_quote, beside)])}."
-        )
-    context.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
+        screen.say(*verdict)
+    if sidecars:
+        names = names_text([*map(shell_quote, sidecars)])
+        screen.say(Severity.FACT, f"Also downloaded {names}, for verification with other tools.")
+    screen.add(f"Distribute {'all of these' if sidecars else 'both'} files together with the release files.")
     for delivery in published.undelivered:
-        why = (
-            visible(delivery.trouble)
-            if delivery.trouble
-            else f"{delivery.add_on} for {release}: it takes longer"
-        )
-        context.screen.say(Severity.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
-    context.screen.line()
-    context.screen.command(
-        "Check as they will:" if has_files else "With the files beside them, check:", command
-    )
+        cause = visible(delivery.trouble or "") or f"{delivery.add_on} is still processing {release}"
+        advice = "Run this command again later, or notify the operator."
+        screen.say(Severity.WARNING, f"Some files are not available yet: {cause}. {advice}")
+    screen.line()
+    purpose = "To verify the release as a user would"
+    screen.command(f"{purpose}:" if has_files else f"{purpose}, add the release files and run:", command)
 
 
-def _find_standing(context: CommandContext, release: ReleaseId) -> CeremonyState:
-    """Return a release that verifies, or else a break-glass."""
+def _find_valid_release(context: CommandContext, release: ReleaseId) -> CeremonyState:
+    """Return a version's valid regular release or, failing that, its valid break-glass release."""
     agent, record = context.agent, context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
-        for ceremony_state in reversed(released_as(agent.history, release)):
+        for ceremony_state in reversed(approved_releases(agent.history, release)):
             if standing_of(ceremony_state, agent.state, agent.history, at=now()).condition is wanted:
                 return ceremony_state
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
-    label, words = "See how it stands:", f"show {release.word}"
+    label, arguments = "To see the release's status, run:", f"show {release.argument}"
     if code == "release.waiting":
-        label, words = "Wait for it:", f"wait {release.word}"
+        label, arguments = "To wait for the result, run:", f"wait {release.argument}"
     elif code in ("release.held", "release.revoked"):
-        label, words = "Consumers learn that from the status file:", "fetch --status"
-    reason = f"Nothing was written: {verdict_line(record, context.viewer)[1]}"
-    raise UserFacingError(code, reason, label, command=context.command(words))
+        label, arguments = "To download the status file that informs your users, run:", "fetch --status"
+    reason = f"{verdict_line(record, context.viewer)[1]} Nothing was written"
+    raise UserFacingError(code, reason, label, command=context.command(arguments))
 
 
 def _make_directory(directory: str) -> None:
     try:
         os.makedirs(directory or os.curdir, exist_ok=True)
     except OSError as error:
-        reason = f"{shell_quote(directory)} cannot be made: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name another directory with --to.") from None
+        reason = f"Cannot create the directory {shell_quote(directory)}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Specify a different directory with --to.") from None
 
 
 def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:
@@ -196,24 +194,22 @@ def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:
 def _verify_command(
     context: CommandContext, ceremony_state: CeremonyState, directory: str, bundle: str, status: str
 ) -> tuple[bool, str]:
-    """Return whether this machine has files of the release, and the command that verifies them."""
-    agent, names = (
-        context.agent,
-        [subject.name for subject in ceremony_state.request.artifacts if subject.uri is None],
-    )
+    """Return whether the release's files are available locally, and a command that verifies the release."""
+    agent = context.agent
+    names = [subject.name for subject in ceremony_state.request.artifacts if subject.uri is None]
     places = [directory, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
     candidates = ([os.path.join(place, name) for name in names] for place in places)
     found = next(filter(None, ([*filter(os.path.isfile, candidate)] for candidate in candidates)), [])
     paths = (found or [os.path.join(directory, name) for name in names])[:_MAX_NAMED_FILES]
-    words = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
+    arguments = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
     if not names:
-        words = ["--image", images_in(ceremony_state.request.artifacts)[0].pinned]
-    words += ["--trust", str(agent.home.trust_file), "--version", ceremony_state.request.version]
-    is_beside = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
-    if not is_beside or agent.trust.status_url:
-        words += ["--bundle", bundle, "--status", status]
+        arguments = ["--image", images_in(ceremony_state.request.artifacts)[0].pinned]
+    arguments += ["--trust", str(agent.home.trust_file), "--version", ceremony_state.request.version]
+    is_same_directory = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
+    if not is_same_directory or agent.trust.status_url:
+        arguments += ["--bundle", bundle, "--status", status]
     if ceremony_state.request.action is Action.BREAK_GLASS:
-        words.append("--allow-break-glass")
+        arguments.append("--allow-break-glass")
     if is_demo(agent.state.policy):
-        words.append("--allow-demo")
-    return bool(found or not names), " ".join(["quorumseal verify", *map(shell_quote, words)])
+        arguments.append("--allow-demo")
+    return bool(found or not names), " ".join(["quorumseal verify", *map(shell_quote, arguments)])

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``widget@1.0`` means.  Where it could mean several requests, nothing is guessed."""
+"""Parses the ``PRODUCT@VERSION`` and ``--request`` arguments, and selects the request that they refer to.
+
+If the arguments match several requests, the command fails instead of guessing which one to sign.
+"""
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError
@@ -15,23 +18,31 @@ from quorumseal.terminal.formatting import count_text
 
 _SHOWN_DIGITS: Final = 12
 _MAX_SHOWN_REQUESTS: Final = 10
+_REQUEST_PREFIXES: Final = {
+    Action.RELEASE: "",
+    Action.BREAK_GLASS: "the break-glass release of ",
+    Action.HOLD: "the hold on ",
+    Action.REVOKE: "the revocation of ",
+}
 
 
 class ReleaseId(NamedTuple):
-    """A product and a version; both are safe to show."""
+    """A product name and a version. Both have been validated, so they can be displayed without escaping."""
 
     product: str
     version: str
 
     @classmethod
     def of(cls, request: Request) -> "ReleaseId":
+        """Return the product and version that a request is for."""
         return cls(request.product, request.version)
 
     def __str__(self) -> str:
         return f"{self.product} {self.version}"
 
     @property
-    def word(self) -> str:
+    def argument(self) -> str:
+        """The release as it is written on the command line, such as ``widget@1.0``."""
         return f"{self.product}@{self.version}"
 
 
@@ -42,8 +53,9 @@ class ReleaseArgument:
 
 
 def add_release_argument(parser: ArgumentParser, *, optional: bool = False) -> None:
-    nargs = "?" if optional else None
-    parser.add_argument("release", type=read_release, nargs=nargs, metavar="RELEASE", help="PRODUCT@VERSION")
+    """Add the positional ``RELEASE`` argument to a command."""
+    nargs, help_text = "?" if optional else None, "the release, as PRODUCT@VERSION"
+    parser.add_argument("release", type=read_release, nargs=nargs, metavar="RELEASE", help=help_text)
 
 
 class RequestIdOption:
@@ -53,57 +65,63 @@ class RequestIdOption:
 
 
 def add_request_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--request", type=_read_prefix, metavar="ID", help="which one, if there are several")
+    """Add the ``--request`` option, which selects a request by a prefix of its digest."""
+    help_text = "the ID of the request, if the release has more than one"
+    parser.add_argument("--request", type=_read_prefix, metavar="ID", help=help_text)
 
 
 def read_release(text: str) -> ReleaseId:
+    """Parse ``PRODUCT@VERSION``, raising ``ArgumentTypeError`` so that argparse can report invalid input."""
     product, _, version = text.partition("@")
     try:
         return ReleaseId(check_name(product), check_version(version))
     except FormatError:
-        raise ArgumentTypeError("write PRODUCT@VERSION, such as widget@1.0") from None
+        raise ArgumentTypeError("expected PRODUCT@VERSION, such as widget@1.0") from None
 
 
 def parse_release(text: str) -> ReleaseId:
-    """Read an argument that the parser could not, because it may also be a file."""
+    """Parse ``PRODUCT@VERSION`` outside argparse, for commands whose first argument can also be a file."""
     try:
         return read_release(text)
     except ArgumentTypeError:
-        next_step = "Name it first, as PRODUCT@VERSION, such as widget@1.0."
-        raise UserFacingError("usage.arguments", "That names no release", next_step) from None
+        next_step = "Give the release as the first argument, in the form PRODUCT@VERSION, such as widget@1.0."
+        raise UserFacingError("usage.arguments", "No valid release was specified", next_step) from None
 
 
-def subject_words(request: Request) -> str:
-    """Return ``widget 1.0``, or ``the revocation of widget 1.0``."""
-    kind = "revocation" if request.action is Action.REVOKE else request.action
-    return str(ReleaseId.of(request)) if kind is Action.RELEASE else f"the {kind} of {ReleaseId.of(request)}"
+def describe_request(request: Request) -> str:
+    """Describe what a request is for, such as ``widget 1.0`` or ``the revocation of widget 1.0``."""
+    return f"{_REQUEST_PREFIXES[request.action]}{ReleaseId.of(request)}"
 
 
 def request_option(request: Request) -> str:
+    """Return the ``--request`` option that selects the given request, for use in a suggested command."""
     return f"--request {request.digest.partition(':')[2][:_SHOWN_DIGITS]}"
 
 
-def named_by(cases: Sequence[CeremonyState], prefix: str) -> CeremonyState:
-    """Those that ended count, too: or a request with a forged beginning could take the place of one."""
-    named = [
-        ceremony_state
-        for ceremony_state in cases
-        if ceremony_state.request.digest.partition(":")[2].startswith(prefix)
+def select_by_prefix(ceremonies: Sequence[CeremonyState], prefix: str) -> CeremonyState:
+    """Return the only request whose digest starts with ``prefix``, or raise an error.
+
+    Requests that have ended are also searched. Otherwise, an attacker could craft a new request whose digest
+    has the same prefix as an ended request, and collect approvals that were meant for the ended one.
+    """
+    matches = [
+        ceremony for ceremony in ceremonies if ceremony.request.digest.partition(":")[2].startswith(prefix)
     ]
-    if len(named) != 1:
-        reason = f"{count_text(len(named), 'request')} of this release match --request {prefix}"
-        raise UserFacingError("usage.request", reason, "show --explain has the whole digest of each.")
-    return named[0]
+    if len(matches) != 1:
+        reason = f"{count_text(len(matches), 'request')} for this release match --request {prefix}"
+        raise UserFacingError("usage.request", reason, 'Use a full digest from "quorumseal show --explain".')
+    return matches[0]
 
 
-def only_one(cases: Sequence[CeremonyState]) -> CeremonyState:
-    if len(cases) == 1:
-        return cases[0]
-    reason = f"There are {len(cases)} requests about {ReleaseId.of(cases[0].request)}"
-    error = UserFacingError("usage.request", reason, "Say which one you mean, by its --request.")
+def select_only_request(ceremonies: Sequence[CeremonyState]) -> CeremonyState:
+    """Return the single request in a list, or raise an error that shows the user how to select one."""
+    if len(ceremonies) == 1:
+        return ceremonies[0]
+    reason = f"There are {len(ceremonies)} open requests for {ReleaseId.of(ceremonies[0].request)}"
+    error = UserFacingError("usage.request", reason, "Select one of them by adding its --request option.")
     error.warnings = tuple(
-        f"{request_option(ceremony_state.request)}: {ceremony_state.request.action}, asked by {ceremony_state.request.signer}"
-        for ceremony_state in cases[-_MAX_SHOWN_REQUESTS:]
+        f"{request_option(request)}: {request.action}, requested by {request.signer}"
+        for request in (ceremony_state.request for ceremony_state in ceremonies[-_MAX_SHOWN_REQUESTS:])
     )
     raise error
 
@@ -111,5 +129,5 @@ def only_one(cases: Sequence[CeremonyState]) -> CeremonyState:
 def _read_prefix(text: str) -> str:
     prefix = text.removeprefix("sha256:")
     if not re.fullmatch("[0-9a-f]{6,64}", prefix):
-        raise ArgumentTypeError("write six or more of the first digits of the request's digest")
+        raise ArgumentTypeError("expected at least the first six hexadecimal digits of the request's digest")
     return prefix

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal show``."""
+"""Implements ``quorumseal show``, which shows a release's status, findings, timeline, and approvals."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -14,8 +14,8 @@ from signer_agent.releases.command_context import open_context
 from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
 
 ABOUT: Final = """\
-Show how a release stands, who is missing, and what has happened. Without the
-coordinator, it shows what this machine knows.
+Show a release's status, its timeline, and its missing approvals. If the
+coordinator is unreachable, this uses your local copy of the log.
 
   quorumseal show widget@1.0"""
 
@@ -28,7 +28,7 @@ class Options(AgentOptions, ReleaseArgument):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--explain", action="store_true", help="also show digests, and the whole timeline")
+    parser.add_argument("--explain", action="store_true", help="also show digests and the full timeline")
     add_agent_options(parser)
 
 

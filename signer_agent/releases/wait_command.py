@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal wait``."""
+"""Implements ``quorumseal wait``, which blocks until all requests for a release have been decided."""
 
 import sys
 import time
@@ -19,17 +19,23 @@ from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
 
 ABOUT: Final = """\
-Wait until all that is asked about a release is decided. Meanwhile your agent
-is a witness, so that an approved release is published.
+Wait until all open requests for a release have been decided. If you are a
+witness, your agent cosigns the log while it waits, so that the bundle of an
+approved release can be published.
 
-Exit codes: 0 published, 3 rejected, cancelled, expired or interrupted by a
-policy change, 4 revoked, held or lapsed, 5 still waiting, 6 published by
-break-glass, 7 cannot tell now."""
+Exit codes:
+  0  The release is approved, and its bundle is published.
+  3  The request was rejected, canceled, or interrupted by a policy change, or
+     it expired.
+  4  The release is revoked or on hold, or its break-glass approval expired.
+  5  The request is still waiting.
+  6  The release has only a break-glass approval, and its bundle is published.
+  7  The status cannot be determined right now."""
 
-_MAX_CALL_SECONDS: Final = 30.0
+_MAX_RPC_SECONDS: Final = 30.0
 _PAUSE_SECONDS: Final = 0.2
-"""So that a coordinator that answers at once, or refuses at once, keeps no processor busy."""
-_PASSING: Final = ("coordinator.", "log.behind", "log.restored")
+"""The delay between polls, which prevents a busy loop if the coordinator responds or fails immediately."""
+_TRANSIENT_ERRORS: Final = ("coordinator.", "log.behind", "log.restored")
 
 
 class Options(AgentOptions, ReleaseArgument):
@@ -41,7 +47,7 @@ class Options(AgentOptions, ReleaseArgument):
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument(
-        "--timeout", type=_read_seconds, default=inf, metavar="S", help="give up after S seconds"
+        "--timeout", type=_read_seconds, default=inf, metavar="S", help="stop waiting after S seconds"
     )
     add_agent_options(parser)
 
@@ -61,15 +67,19 @@ def run(options: Options) -> int:
 
 
 def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
-    """Only a fresh answer ends it: the replica's "published" may have been revoked since."""
-    seconds, has_told = 0.0, False
+    """Poll the coordinator until the release is decided or the time ``end`` is reached.
+
+    The result is always based on a fresh response, because a release that is valid in the local copy of the
+    log may have been revoked since the last synchronization.
+    """
+    seconds, has_shown_status = 0.0, False
     while True:
         try:
             context.agent.sync(wait_seconds=seconds)
         except QuorumsealError as error:
-            if not error.code.startswith(_PASSING) or time.monotonic() >= end:
+            if not error.code.startswith(_TRANSIENT_ERRORS) or time.monotonic() >= end:
                 raise
-            context.agent.warn("The coordinator gives no usable answer. This goes on waiting.")
+            context.agent.warn("The coordinator did not return a usable response. Still waiting.")
             seconds = 0
         else:
             record = context.record(release)
@@ -78,9 +88,9 @@ def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRec
             )
             if not is_open or time.monotonic() >= end:
                 return record
-            if not has_told and not context.as_json and sys.stdout.isatty():
+            if not has_shown_status and not context.as_json and sys.stdout.isatty():
                 draw_verdict(context.screen, record, context.viewer)
-            seconds, has_told = min(_MAX_CALL_SECONDS, end - time.monotonic()), True
+            seconds, has_shown_status = min(_MAX_RPC_SECONDS, end - time.monotonic()), True
         time.sleep(_PAUSE_SECONDS)
 
 
@@ -88,4 +98,4 @@ def _read_seconds(text: str) -> float:
     with suppress(ValueError):
         if (seconds := float(text)) >= 0:
             return seconds
-    raise ArgumentTypeError("write a number of seconds")
+    raise ArgumentTypeError("expected a number of seconds")

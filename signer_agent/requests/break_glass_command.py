@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal break-glass``."""
+"""Implements ``quorumseal break-glass``, which requests a temporary emergency release."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -10,8 +10,11 @@ from signer_agent.requests.request_command import ReleaseRequestOptions, add_rel
 from signer_agent.requests.submission import add_request_options
 
 ABOUT: Final = """\
-Release with fewer people, for a limited time. Others can veto it for some
-minutes. Afterwards: report, and have it ratified with start.
+Request a temporary emergency release under the policy's break-glass rule,
+which usually requires fewer approvals. Other signers can veto the release
+during a short veto window. Afterward, submit an incident report with
+"quorumseal report", and request the regular approvals with "quorumseal
+request" before the release expires.
 
   quorumseal break-glass widget@1.0.1 widget.tar.gz --reason 'Logins fail.'"""
 
@@ -23,7 +26,7 @@ class Options(ReleaseRequestOptions):
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_release_options(parser)
-    add_request_options(parser, why="why it cannot wait", needs_why=True)
+    add_request_options(parser, reason_help="why the release cannot wait", requires_reason=True)
 
 
 def run(options: Options) -> int:

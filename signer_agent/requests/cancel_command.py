@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal cancel``."""
+"""Implements ``quorumseal cancel``, with which a requester withdraws an open request."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -11,7 +11,7 @@ from signer_agent.review.rejection import reject
 from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
-Take back a request of yours, or one that a machine made in your name.
+Cancel a request that you made, or that a machine signer made on your behalf.
 
   quorumseal cancel widget@1.0"""
 
@@ -24,7 +24,8 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--reason", type=read_text, metavar="TEXT", help="for all to read")
+    help_text = "why you cancel the request (visible to all signers and auditors)"
+    parser.add_argument("--reason", type=read_text, metavar="TEXT", help=help_text)
     add_statement_options(parser)
 
 
@@ -33,9 +34,11 @@ def run(options: Options) -> int:
         ceremony_state = context.choose(options.release, options.request, prefer_own=True)
         if context.name not in ceremony_state.request.requesters:
             context.check_open(ceremony_state)
-            reason = f"{ceremony_state.request.signer} asked for {options.release}, so you cannot cancel it"
+            reason = (
+                f"You cannot cancel {options.release} because {ceremony_state.request.signer} requested it"
+            )
             command = context.command(
                 f"reject {ceremony_state.release} {request_option(ceremony_state.request)} --reason TEXT"
             )
-            raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
+            raise UserFacingError("request.not_yours", reason, "To reject it instead, run:", command=command)
         return reject(context, ceremony_state, options.reason, yes=options.yes)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal extend``."""
+"""Implements ``quorumseal extend``, which moves the deadline of an open request."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -12,11 +12,12 @@ from quorumseal.rules.notes import Extension
 from quorumseal.system.deadlines import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
-from signer_agent.releases.release_argument import add_release_argument, subject_words
+from signer_agent.releases.release_argument import add_release_argument, describe_request
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
-Give a request of yours more time, counted from its present deadline.
+Extend the deadline of your request. The time that you specify is added to the
+current deadline.
 
   quorumseal extend widget@1.0 --deadline 2bd"""
 
@@ -29,7 +30,7 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    add_deadline_option(parser, "how much later", required=True)
+    add_deadline_option(parser, "how much time to add", required=True)
     add_statement_options(parser)
 
 
@@ -42,11 +43,11 @@ def run(options: Options) -> int:
             signer=context.name, signed_at=now(), request=ceremony_state.request.digest, deadline=deadline
         )
         check_draft(context.agent, draft)
-        subject, later = subject_words(ceremony_state.request), time_text(deadline)
+        subject, later = describe_request(ceremony_state.request), time_text(deadline)
         context.screen.say(
             Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony_state.deadline)}."
         )
-        context.screen.line(f"Move it to {later}?")
+        context.screen.line(f"Extend the deadline to {later}?")
         confirm(yes=options.yes)
         sign_and_send(context.agent, draft)
-        return context.finish(options.release, f"You moved the deadline to {later}.")
+        return context.finish(options.release, f"You extended the deadline to {later}.")

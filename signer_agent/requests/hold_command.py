@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal hold``."""
+"""Implements ``quorumseal hold``, which requests the temporary suspension of a release."""
 
 from typing import Final
 
@@ -9,10 +9,12 @@ from signer_agent.requests.revoke_command import add_arguments as add_arguments
 from signer_agent.requests.revoke_command import request_stop
 
 ABOUT: Final = """\
-Ask to stop a release with fewer people, for a limited time. Files that good
-releases share are left out.
+Request a temporary hold on a release. While a release is on hold, users who
+have the updated status file cannot verify it. A hold usually requires fewer
+approvals than a revocation. By default, it excludes files that are also part
+of other valid releases.
 
-  quorumseal hold widget@1.0 --reason 'We look into a report of malware.'"""
+  quorumseal hold widget@1.0 --reason 'Investigating a report of malware.'"""
 
 
 def run(options: Options) -> int:

@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal remind``."""
+"""Implements ``quorumseal remind``, which reminds approvers of an open request."""
 
 from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.rules.notes import Reminder
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
-from signer_agent.releases.release_argument import add_release_argument, subject_words
+from signer_agent.releases.release_argument import add_release_argument, describe_request
 from signer_agent.signing.statements import now, sign_and_send
 
 ABOUT: Final = """\
-Remind those who have not decided. The reminder stands in the release's record;
-whether it also reaches them as a message is up to the coordinator's add-ons.
+Remind the approvers who have not responded. The reminder always appears in the
+release's timeline. Approvers also receive a message if notifications are
+configured on the coordinator.
 
   quorumseal remind widget@1.0"""
 
@@ -29,11 +30,11 @@ def run(options: Options) -> int:
     with open_context(options) as context:
         ceremony_state = context.choose(options.release, options.request, prefer_own=True)
         context.check_open(ceremony_state)
-        # It says nothing but "please decide", so there is nothing to show first.
+        # A reminder has no content that the signer would need to review, so there is no confirmation prompt.
         sign_and_send(
             context.agent,
             Reminder(signer=context.name, signed_at=now(), request=ceremony_state.request.digest),
         )
         return context.finish(
-            options.release, f"You signed a reminder of {subject_words(ceremony_state.request)}."
+            options.release, f"You signed a reminder about {describe_request(ceremony_state.request)}."
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal report``."""
+"""Implements ``quorumseal report``, which submits the incident report for a break-glass release."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -8,13 +8,13 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
-from signer_agent.releases.release_argument import add_release_argument, named_by
+from signer_agent.releases.release_argument import add_release_argument, select_by_prefix
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
-Say what happened in a break-glass release. While a report is overdue, its
-product gets no other break-glass.
+Submit the incident report for a break-glass release. While a report is
+overdue, no one can request another break-glass release of the same product.
 
   quorumseal report widget@1.0.1 --reason 'A certificate had expired.'"""
 
@@ -27,31 +27,36 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    help_text = "the text of the report (visible to all signers and auditors)"
+    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help=help_text)
     add_statement_options(parser)
 
 
 def run(options: Options) -> int:
     release, text = options.release, attach(options.reason.encode())
     with open_context(options) as context:
-        cases = context.cases(release)
-        broken = [
+        ceremonies = context.ceremonies(release)
+        emergencies = [
             ceremony_state
-            for ceremony_state in cases
+            for ceremony_state in ceremonies
             if ceremony_state.is_committed and ceremony_state.request.action is Action.BREAK_GLASS
         ]
-        ceremony_state = named_by(cases, options.request) if options.request else (broken or cases)[-1]
+        ceremony_state = (
+            select_by_prefix(ceremonies, options.request)
+            if options.request
+            else (emergencies or ceremonies)[-1]
+        )
         own = context.agent.attachments(
             {report.text for report in ceremony_state.declarations(Report) if report.signer == context.name}
         )
         if any(attachment.content == text.content for attachment in own.values()):
-            return context.finish(release, f"You have already reported that on {release}.")
+            return context.finish(release, f"You have already submitted this incident report for {release}.")
         draft = Report(
             signer=context.name, signed_at=now(), request=ceremony_state.request.digest, text=text.digest
         )
         check_draft(context.agent, draft)
-        context.screen.line(f"Report this on the break-glass of {release}?")
+        context.screen.line(f"Submit this incident report for the break-glass release of {release}?")
         context.screen.quote(options.reason)
         confirm(yes=options.yes)
         sign_and_send(context.agent, draft, [text])
-        return context.finish(release, f"You reported on the break-glass of {release}.")
+        return context.finish(release, f"You submitted the incident report for {release}.")

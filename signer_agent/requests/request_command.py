@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal request``, and what ``break-glass`` shares with it."""
+"""Implements ``quorumseal request``, which requests a release. ``break-glass`` reuses most of this module."""
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
 from typing import Final
 
 from quorumseal.addon_api.hooks import JOB_REQUESTER
@@ -23,9 +24,9 @@ from quorumseal.terminal.untrusted_text import as_name
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.requests.drafts import RequestParams
-from signer_agent.requests.submission import NewRequestOptions, add_request_options, ask_for
+from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
 from signer_agent.review.approval import ApprovalOptions
-from signer_agent.review.evidence import gather_evidence, name_files
+from signer_agent.review.evidence import assign_file_names, gather_evidence
 from signer_agent.review.local_artifacts import (
     ArtifactSources,
     LocalArtifacts,
@@ -35,15 +36,20 @@ from signer_agent.review.local_artifacts import (
 from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
-Ask for the approval of a release. Where the policy counts the requester, the
-same yes signs your approval.
+Request approval for a release. If the policy allows requesters to approve
+their own requests, the same confirmation also signs your approval.
 
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
-  quorumseal request widget@1.0    the same files again: ratifies a break-glass
-  quorumseal request --reapprove       resume requests after a policy change, and
-                                 request again the releases that a revoked key
-                                 made void"""
+
+To request the same files again, for example to ratify a break-glass release:
+
+  quorumseal request widget@1.0
+
+To resume your requests after a policy change, or to request reapproval of
+releases that became invalid because a key was revoked:
+
+  quorumseal request --reapprove"""
 
 
 class ReleaseRequestOptions(NewRequestOptions):
@@ -71,41 +77,41 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
     add_release_options(parser)
     add = parser.add_argument
-    add("--lift", action="store_true", help="free it from the revocations and holds that apply")
-    add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine: the person you ask for")
-    add("--reapprove", action="store_true", help="repeat interrupted requests and void releases")
-    add("--as-job", metavar="ADDRESS", help="in a pipeline: ask that coordinator by the forge's token")
-    add("--print-audience", action="store_true", help="only print what that token must be made for")
-    add_request_options(parser, why="what approvers should know", needs_why=False)
+    add("--lift", action="store_true", help="lift the revocations and holds that apply to this release")
+    add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine signer, act for NAME")
+    add("--reapprove", action="store_true", help="repeat all interrupted requests and invalidated releases")
+    add("--as-job", metavar="ADDRESS", help="in CI, send the request to ADDRESS with the job's OIDC token")
+    add(
+        "--print-audience",
+        action="store_true",
+        help="print the audience that the job's token needs, and exit",
+    )
+    add_request_options(parser, reason_help="a description for the approvers", requires_reason=False)
 
 
 def add_release_options(parser: ArgumentParser) -> None:
-    add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="a file of the release, or a directory with all")
-    add("--image", action="append", default=[], metavar="IMAGE", help="an image that you have pushed")
-    add("--evidence", action="append", default=[], metavar="FILE", help="attach it, such as a test report")
-    add(
-        "--download",
-        type=_read_address,
-        metavar="URL",
-        help="the web directory in which approvers find the files",
-    )
-    add("--waive", type=read_name, action="append", default=[], metavar="CHECK", help="ask to do without it")
+    """Add the arguments that describe a release's contents, which ``request`` and ``break-glass`` share."""
+    add, add_list = parser.add_argument, partial(parser.add_argument, action="append", default=[])
+    add("files", nargs="*", metavar="FILE", help="a release file, or a directory of release files")
+    add_list("--image", metavar="IMAGE", help="include a container image that you have already pushed")
+    add_list("--evidence", metavar="FILE", help="attach a file as evidence, such as a test report")
+    add("--download", type=_read_url, metavar="URL", help="a base URL where approvers can download the files")
+    add_list("--waive", type=read_name, metavar="CHECK", help="request approval without this required check")
 
 
 def run(options: Options) -> int:
     if options.as_job is not None or options.print_audience:
-        return _ask_as_job(options)
+        return _request_as_job(options)
     if not options.reapprove:
         return request_release(options, Action.RELEASE, lift=options.lift, person=options.person)
     single = options.release, options.evidence, options.download, options.waive, options.lift
     if any(single) or options.supersede or options.person or options.image:
-        reason = "--reapprove asks for each release as it was"
-        raise UserFacingError("usage.arguments", reason, "Leave out the release, and the options about one.")
-    from signer_agent.requests.reapproval import start_again
+        reason = "--reapprove repeats each request unchanged, so it does not accept details of a release"
+        raise UserFacingError("usage.arguments", reason, "Omit the release and the options that describe it.")
+    from signer_agent.requests.reapproval import request_again
 
     with open_context(options) as context, private_directory() as directory:
-        return start_again(
+        return request_again(
             context,
             options.deadline,
             ApprovalOptions.of(options),
@@ -117,24 +123,26 @@ def run(options: Options) -> int:
 def request_release(
     options: ReleaseRequestOptions, action: Action, *, lift: bool = False, person: str | None = None
 ) -> int:
+    """Request a regular or break-glass release, and return the command's exit code.
+
+    If the user specified no files or images, the request reuses those of an earlier request for the version.
+    """
     release = options.release or parse_release("")
     with open_context(options) as context, private_directory() as directory:
         download = options.download
         if options.files or options.image:
-            files, artifacts = _name_artifacts(options)
+            files, artifacts = _collect_artifacts(options)
         else:
-            before = _find_asked_before(context, release)
-            artifacts, download = (
-                before.request.artifacts,
-                download or require_readable(request_notes(before.request)).download,
-            )
-            files = gather_files(before.request, None, ArtifactSources(), context.agent.settings, directory)
+            earlier = _find_earlier_request(context, release).request
+            artifacts = earlier.artifacts
+            download = download or require_readable(request_notes(earlier)).download
+            files = gather_files(earlier, None, ArtifactSources(), context.agent.settings, directory)
         params = RequestParams(
             action=action,
             release=release,
             artifacts=artifacts,
             deadline=options.deadline,
-            why=options.reason,
+            reason=options.reason,
             evidence=gather_evidence(options.evidence),
             download=download,
             supersede=options.supersede,
@@ -142,20 +150,23 @@ def request_release(
             lift=lift,
             on_behalf_of=person,
         )
-        return ask_for(
+        return submit_request(
             context, params, files, ApprovalOptions.of(options), directory, no_approve=options.no_approve
         )
 
 
-def _ask_as_job(options: Options) -> int:
+def _request_as_job(options: Options) -> int:
     has_more = any((
         *(options.reapprove, options.person, options.lift, options.waive, options.reason, options.deadline),
-        *(options.supersede, options.check, options.role, options.accept_warnings, options.source, options.out),
+        *(options.supersede, options.check, options.role, options.accept_warnings),
+        *(options.source, options.out),
     ))  # fmt: skip
     if has_more or not (options.release and (options.files or options.image)):
-        reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
-        raise UserFacingError("usage.arguments", reason, "For anything else, a person asks.")
-    files, artifacts = _name_artifacts(options)
+        reason = (
+            "A CI job must give a release with files or images, and can add only --evidence and --download"
+        )
+        raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
+    files, artifacts = _collect_artifacts(options)
     check_approvable(files, None)
     JOB_REQUESTER.load().ask_as_job(
         options.release,
@@ -168,28 +179,28 @@ def _ask_as_job(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _name_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
+def _collect_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
     files = _hash_own_files(options.files) if options.files else LocalArtifacts()
     if options.image:
-        from signer_agent.review.images import name_images
+        from signer_agent.review.images import resolve_images
 
-        files = replace(files, images=name_images(options.image))
-    # Images first: cosign shows the first digest of an approval.
+        files = replace(files, images=resolve_images(options.image))
+    # List the images first, because cosign displays only the first digest of an approval.
     in_images = (artifact for image in files.images for artifact in image.requested.subjects)
     artifacts = (*in_images, *(file.artifact for file in files.hashed))
-    _check_apart(artifacts)
+    _check_unique_names(artifacts)
     return files, artifacts
 
 
-def _check_apart(artifacts: Sequence[Subject]) -> None:
+def _check_unique_names(artifacts: Sequence[Subject]) -> None:
     for name, uses in Counter(subject.name for subject in artifacts).items():
         if uses > 1:
-            reason = f"Two artifacts would be called {as_name(name)}"
-            raise UserFacingError("usage.arguments", reason, "Name each repository once, or rename the file.")
+            reason = f"Two artifacts would have the same name, {as_name(name)}"
+            raise UserFacingError("usage.arguments", reason, "Use each repository once, or rename the file.")
 
 
 def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
-    named = dict(sorted(name_files(paths).items()))
+    named = dict(sorted(assign_file_names(paths).items()))
     check_names([*named])
     hashes = hash_files([*named.values()], progress_meter("Hashing"))
     hashed = (
@@ -203,24 +214,28 @@ def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
     return LocalArtifacts(hashed=tuple(hashed))
 
 
-def _find_asked_before(context: CommandContext, release: ReleaseId) -> CeremonyState:
-    """Only bytes that were approved, or that one has signed for: a machine can ask in anybody's name."""
-    cases = [
+def _find_earlier_request(context: CommandContext, release: ReleaseId) -> CeremonyState:
+    """Return the request whose files should be reused: the last approved one, or else the signer's own.
+
+    A request that a machine signer made on this person's behalf does not count as their own, because a
+    compromised machine signer could claim to act for anyone.
+    """
+    ceremonies = [
         ceremony_state
         for ceremony_state in cases_of(context.agent.history, *release)
         if ceremony_state.request.action.releases
     ]
-    approved = [ceremony_state for ceremony_state in cases if ceremony_state.is_committed]
+    approved = [ceremony_state for ceremony_state in ceremonies if ceremony_state.is_committed]
     if known := approved or [
-        ceremony_state for ceremony_state in cases if ceremony_state.request.signer == context.name
+        ceremony_state for ceremony_state in ceremonies if ceremony_state.request.signer == context.name
     ]:
         return known[-1]
-    reason = f"You have named no files of {release}"
-    raise UserFacingError("usage.arguments", reason, "Name them, or their directory, after the release.")
+    reason = f"No files were specified for {release}"
+    raise UserFacingError("usage.arguments", reason, "List the files, or their directory, after the release.")
 
 
-def _read_address(text: str) -> str:
-    """Requests are public, so no password or token may be in it."""
+def _read_url(text: str) -> str:
+    """Validate a download URL. Requests are public, so the URL must not contain a password or a token."""
     if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
-        raise ArgumentTypeError("write https://HOST/DIRECTORY, without a user, a query or spaces")
+        raise ArgumentTypeError("expected https://HOST/DIRECTORY, without credentials, a query, or spaces")
     return text

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal revoke``, and what ``hold`` shares with it."""
+"""Implements ``quorumseal revoke``, which requests a revocation. ``hold`` reuses most of this module."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -10,16 +10,17 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, names_text
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, add_release_argument
-from signer_agent.releases.release_history import find_sharing, released_as
+from signer_agent.releases.release_history import approved_releases, find_shared_files
 from signer_agent.requests.drafts import RequestParams
-from signer_agent.requests.submission import NewRequestOptions, add_request_options, ask_for
+from signer_agent.requests.submission import NewRequestOptions, add_request_options, submit_request
 from signer_agent.review.approval import ApprovalOptions
 from signer_agent.review.local_artifacts import LocalArtifacts
 from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
-Ask to take a release back for good: its version, and its files under whatever
-version. Files that good releases share are left out.
+Request the permanent revocation of a release. A revocation applies to the
+version, and also to its files if they appear in any other version. By default,
+it excludes files that are already part of other valid releases.
 
   quorumseal revoke widget@1.0 --reason 'It deletes the cache.'"""
 
@@ -32,8 +33,8 @@ class Options(NewRequestOptions, ReleaseArgument):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--all-files", action="store_true", help="also those that other releases share")
-    add_request_options(parser, why="what is wrong with it", needs_why=True)
+    parser.add_argument("--all-files", action="store_true", help="include files shared with other releases")
+    add_request_options(parser, reason_help="what is wrong with the release", requires_reason=True)
 
 
 def run(options: Options) -> int:
@@ -41,16 +42,17 @@ def run(options: Options) -> int:
 
 
 def request_stop(options: Options, action: Action) -> int:
+    """Request a revocation or a hold, depending on ``action``, and return the command's exit code."""
     with open_context(options) as context, private_directory() as directory:
         params = RequestParams(
             action=action,
             release=options.release,
             artifacts=_choose_artifacts(context, options.release, with_shared=options.all_files),
             deadline=options.deadline,
-            why=options.reason,
+            reason=options.reason,
             supersede=options.supersede,
         )
-        return ask_for(
+        return submit_request(
             context,
             params,
             LocalArtifacts(),
@@ -63,18 +65,20 @@ def request_stop(options: Options, action: Action) -> int:
 def _choose_artifacts(
     context: CommandContext, release: ReleaseId, *, with_shared: bool
 ) -> tuple[Subject, ...]:
-    """Only a lift frees revoked bytes, so a license file would stop every other release that has it."""
-    released = released_as(context.agent.history, release)
+    """Return the files to revoke or put on hold, excluding files shared with other releases by default.
+
+    A revocation applies to a file in every version. Revoking a shared file, such as a license, would
+    therefore invalidate every other release that contains the file.
+    """
+    released = approved_releases(context.agent.history, release)
     if not released:
         return ()
     request = released[-1].request
-    sharing = {} if with_shared else find_sharing(context.agent, request)
+    sharing = {} if with_shared else find_shared_files(context.agent, request)
     shared = frozenset[bytes]().union(*sharing.values())
     own = tuple(subject for subject in request.artifacts if subject.digest.sha256 not in shared)
     if sharing:
-        files = count_text(len(request.artifacts) - len(own), "file stays", "files stay")
-        says = (
-            f"{files} good as part of {release.product} {names_text(sharing)}; --all-files stops that, too."
-        )
-        context.screen.say(Severity.WARNING, says)
+        files = count_text(len(request.artifacts) - len(own), "file is", "files are")
+        excluded = f"{files} shared with {release.product} {names_text(sharing)} and will remain valid."
+        context.screen.say(Severity.WARNING, f"{excluded} To include shared files, add --all-files.")
     return own

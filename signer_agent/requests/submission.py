@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ask for something, and approve it by the same yes where the requester counts."""
+"""Confirms, signs, and sends a new request, along with the requester's own approval if the policy allows."""
 
 from argparse import ArgumentParser
 from typing import Final
@@ -8,32 +8,34 @@ from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
 from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.calendar import Span
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
-from signer_agent.releases.release_argument import subject_words
+from signer_agent.releases.release_argument import describe_request
 from signer_agent.requests.drafts import RequestDraft, RequestParams, draft_request, find_same_request
 from signer_agent.requests.request_screen import draw_request
 from signer_agent.review.approval import (
     ApprovalOptions,
     ConsentOptions,
     add_consent_options,
-    approval_words,
     approved_roles,
-    despite_words,
+    confirm_checks,
+    describe_accepted_warnings,
+    describe_approval,
     draft_approval,
     obtain_consent,
     roles_in_quorum,
     sign_approval,
-    state_checks,
 )
 from signer_agent.review.local_artifacts import LocalArtifacts, check_approvable
 from signer_agent.review.review import review_request
 from signer_agent.signing.statements import check_draft, now, sign_draft, with_digest
 
-_ASKED_FOR: Final = frozenset({"waiver", "lift"})
-"""Warnings that a requester has named already, by an option."""
+_IMPLICITLY_ACCEPTED: Final = frozenset({"waiver", "lift"})
+"""Warnings that the requester has already accepted by using ``--waive`` or ``--lift``."""
+_NOUNS: Final = {Action.BREAK_GLASS: "break-glass release", Action.REVOKE: "revocation"}
 
 
 class NewRequestOptions(AgentOptions, ConsentOptions):
@@ -44,21 +46,23 @@ class NewRequestOptions(AgentOptions, ConsentOptions):
     no_approve: bool
 
 
-def add_request_options(parser: ArgumentParser, *, why: str, needs_why: bool) -> None:
-    add_deadline_option(parser, "time to decide")
-    parser.add_argument("--supersede", action="store_true", help="replace your open request")
-    parser.add_argument("--no-approve", action="store_true", help="do not approve it, though you would count")
-    add_consent_options(parser, why=why, needs_why=needs_why)
+def add_request_options(parser: ArgumentParser, *, reason_help: str, requires_reason: bool) -> None:
+    """Add the options that every command that creates a request accepts."""
+    add_deadline_option(parser, "how long approvers have to respond")
+    parser.add_argument("--supersede", action="store_true", help="replace your open request with this one")
+    parser.add_argument("--no-approve", action="store_true", help="send the request without approving it")
+    add_consent_options(parser, reason_help=reason_help, requires_reason=requires_reason)
     add_agent_options(parser)
 
 
-def counts_as_requester(agent: Agent, request: Request) -> bool:
+def can_approve_own_request(agent: Agent, request: Request) -> bool:
+    """Return whether the signer can approve their own request under the active policy."""
     rule = agent.state.policy.find_rule(request.action, request.product)
     is_person = request.on_behalf_of is None
     return rule is not None and rule.requester_counts and is_person and bool(roles_in_quorum(agent, request))
 
 
-def ask_for(
+def submit_request(
     context: CommandContext,
     params: RequestParams,
     files: LocalArtifacts,
@@ -67,55 +71,58 @@ def ask_for(
     *,
     no_approve: bool,
 ) -> int:
-    """Run again after an interruption, it signs only what is still missing."""
+    """Review, confirm, sign, and send a request, and return the command's exit code.
+
+    This function is idempotent: if it runs again after an interruption, it signs only what is still missing.
+    """
     agent, draft = context.agent, draft_request(context.agent, params, at=now())
     earlier = find_same_request(agent, params, draft.request)
-    request, subject = earlier or draft.request, subject_words(draft.request)
+    request, subject = earlier or draft.request, describe_request(draft.request)
     if earlier is None:
         check_draft(agent, request)
     elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
-        # Only the answer to sending it shows whether the coordinator withholds it, or never took it.
-        for kept in agent.journal.unarrived():
-            if kept.statement == earlier:
-                agent.send(kept.envelope, ())
-    approves = not no_approve and counts_as_requester(agent, request) and not approved_roles(agent, request)
+        # Send the request again, because only the coordinator's response shows whether the coordinator is
+        # withholding the request or never accepted it.
+        for unsent in agent.journal.unarrived():
+            if unsent.statement == earlier:
+                agent.send(unsent.envelope, ())
+    approves = (
+        not no_approve and can_approve_own_request(agent, request) and not approved_roles(agent, request)
+    )
     if earlier is not None and not approves:
-        return context.finish(
-            params.release, f"You have already asked for {subject}.", {"request": request.digest}
-        )
+        result = f"You have already requested {subject}."
+        return context.finish(params.release, result, {"request": request.digest})
 
     review = review_request(agent, request, files, params.evidence, directory)
-    draw_request(context.screen, request, params.why, agent.state, review.findings)
+    draw_request(context.screen, request, params.reason, agent.state, review.findings)
     check_approvable(files, None)
     if not approves:
         context.screen.line()
         confirm(yes=approval_options.yes)
         request = send_request(agent, draft)
-        return context.finish(params.release, f"You asked for {subject}.", {"request": request.digest})
+        return context.finish(params.release, f"You requested {subject}.", {"request": request.digest})
 
-    approval = state_checks(
+    approval = confirm_checks(
         context, draft_approval(agent, request, approval_options), review, approval_options
     )
-    despite = despite_words(review.warnings)
-    question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
-    # --reason says what the release is for, and was written before the warnings were seen.
-    excuse = approval_options.why if approval_options.yes or approval_options.despite else None
-    why = obtain_consent(
-        context,
-        question,
-        review,
-        replace(approval_options, despite=approval_options.despite | _ASKED_FOR, why=excuse),
-    )
+    noun, roles = _NOUNS.get(request.action, request.action), describe_approval([approval])
+    question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
+    question = f"Approve this {noun}{roles}?" if earlier else question
+    # --reason describes the release and was written before the requester saw any warnings. It justifies the
+    # warnings only if the requester also used --yes or --accept-warnings.
+    justification = approval_options.why if approval_options.yes or approval_options.despite else None
+    accepted = approval_options.despite | _IMPLICITLY_ACCEPTED
+    consent_options = replace(approval_options, despite=accepted, why=justification)
+    comment = obtain_consent(context, question, review, consent_options)
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
-    sign_approval(agent, approval, review, why if review.warnings else None)
-    return context.finish(
-        params.release, f"You asked for {subject}, and approved it{despite}.", {"request": request.digest}
-    )
+    sign_approval(agent, approval, review, comment if review.warnings else None)
+    result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return context.finish(params.release, result, {"request": request.digest})
 
 
 def send_request(agent: Agent, draft: RequestDraft) -> Request:
-    """Return the request as it was signed: only its date is new."""
+    """Update a draft's timestamp to the current time, sign and send the draft, and return the request."""
     request = with_digest(replace(draft.request, signed_at=now()))
     check_draft(agent, request)
     agent.send(sign_draft(agent, request), draft.attachments)

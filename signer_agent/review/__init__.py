@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a signer is shown, and signs.
+"""Reviews a request on the signer's own computer, and signs the signer's approval or rejection.
 
-A ``review`` has the ``files`` that this machine hashed, the ``findings`` that it draws from its replica, and
-what ``inspection`` found in files and ``evidence``.  An ``approval`` signs exactly that; a ``rejection``
-needs none of it.
+``review`` builds a list of findings from several sources. ``ci_job`` verifies the token of a request that
+came from a CI job. ``local_artifacts`` and ``images`` compare the signer's copies of the files, and the
+images in their registries, with the hashes in the request. ``log_findings`` looks for anything unusual in
+the log. ``inspection`` passes the files and the requester's ``evidence`` to add-ons that examine their
+contents, and ``diff`` shows what changed since the previous release.
+
+``approval`` asks for confirmation, and then signs an approval that records exactly the findings that the
+signer saw. ``rejection`` signs a rejection, which does not require a review.
 """

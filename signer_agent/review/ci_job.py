@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator has the key of the jobs' machine.  So only a forge's token says that a job asked."""
+"""Verifies that a request really came from a CI job, by checking the CI provider's OIDC token.
+
+The coordinator holds the key that signs requests for CI jobs, so a malicious coordinator could forge such a
+request. Only the token, which the CI provider signs, shows that a job made the request.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -15,16 +19,16 @@ from quorumseal.rules.policy_settings import PolicySettings
 def review_job(
     request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
 ) -> tuple[Finding, UserFacingError | None]:
-    """Return what to show; and why nobody approves here, unless the token has passed."""
+    """Return the finding to display, and an error that prevents approval unless the token is valid."""
     try:
         if not JOB_CHECKER.is_registered:
             raise ModuleNotFoundError(JOB_CHECKER.name)
         return JOB_CHECKER.load().check_job(request, evidence, settings, at=at), None
     except (LookupError, ImportError):
-        reason = "This installation cannot check a job's token"
-        failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")
+        reason = "This Quorumseal installation cannot verify a CI job's token"
+        failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with its ci add-on.")
     except UserFacingError as error:
-        next_step = "Reject it, and have the job run again. If that does not help, tell your auditor."
+        next_step = "Reject the request and rerun the CI job. If the error persists, notify your auditor."
         failure = (
             error if error.code == "job.issuer" else UserFacingError(error.code, error.reason, next_step)
         )

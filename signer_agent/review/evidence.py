@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files that a requester attaches, such as test reports."""
+"""Collects, reads, and saves evidence: the files that a requester attaches, such as test reports."""
 
 import os
 from collections import Counter
@@ -17,37 +17,50 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 
 
-def name_files(paths: Sequence[str]) -> dict[str, UnhashedFile]:
-    """Return files by the names that others get: the path in a directory that is named, or the last part."""
+def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
+    """Find the files at the given paths, and return them keyed by the name each will have in a request.
+
+    A file inside a given directory is named by its path relative to that directory. A file that is given
+    directly is named by its base name.
+    """
     named: dict[str, UnhashedFile] = {}
     for file in find_files(paths):
         name = file.name_in_directory or os.path.basename(file.path)
         try:
             check_artifact_name(name).encode()
         except (FormatError, UnicodeError):
-            reason = f"{shell_quote(file.path)} has a name that other systems cannot use"
-            raise UserFacingError("usage.file", reason, "Rename it.") from None
+            reason = f"The name of {shell_quote(file.path)} is not valid on all operating systems"
+            raise UserFacingError("usage.file", reason, "Rename the file.") from None
         if named.setdefault(name, file) is not file:
             reason = f"{shell_quote(named[name].path)} and {shell_quote(file.path)} would have the same name"
-            raise UserFacingError("usage.file", reason, "Name the directory that holds both, or rename one.")
+            raise UserFacingError(
+                "usage.file", reason, "Specify a directory with both, or rename one of them."
+            )
     return named
 
 
 def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
-    """No link is followed: a build could put one to a key in the place of its report."""
-    evidence, room = {}, MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # the reason and the salts count, too
-    for name, found in name_files(paths).items():
+    """Read the evidence files to attach to a request, and return their contents keyed by name.
+
+    Symbolic links are not followed. Otherwise, a compromised build could replace its test report with a link
+    to a private key, and the key would be uploaded.
+    """
+    evidence, remaining = {}, MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # Reserve space for the reason and salts.
+    for name, found in assign_file_names(paths).items():
         with open_plain_file(found.path, follow_link=False) as file:
-            evidence[name] = file.read(min(found.size, room) + 1)
-        room -= len(evidence[name])
-        if room < 0:
-            reason = f"The evidence has more than {MAX_ATTACHED_BYTES >> 20} MiB"
-            raise UserFacingError("usage.file", reason, "Attach less.")
+            evidence[name] = file.read(min(found.size, remaining) + 1)
+        remaining -= len(evidence[name])
+        if remaining < 0:
+            reason = f"The evidence files exceed the size limit of {MAX_ATTACHED_BYTES >> 20} MiB"
+            raise UserFacingError("usage.file", reason, "Attach fewer or smaller files.")
     return evidence
 
 
 def read_evidence(agent: Agent, ceremony_state: CeremonyState) -> dict[str, bytes]:
-    """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
+    """Return the contents of a request's available evidence files, keyed by name.
+
+    Files that share a name are omitted, because one of them could otherwise hide the other.
+    """
     listed = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
     uses = Counter(evidence.name for evidence in listed)
     named = [evidence for evidence in listed[:MAX_EVIDENCE_FILES] if uses[evidence.name] == 1]
@@ -60,13 +73,17 @@ def read_evidence(agent: Agent, ceremony_state: CeremonyState) -> dict[str, byte
 
 
 def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
-    """The requester chose the names.  So they go into a new directory, and none is hidden, like ``.git``."""
+    """Write evidence files to a new directory, under numbered and sanitized names.
+
+    The requester chose the original names. Sanitizing them prevents path traversal and hidden files such as
+    ``.git``, and requiring a new directory prevents existing files from being overwritten.
+    """
     try:
         os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
-            plain_name = "".join(each if each.isalnum() or each in ".-" else "_" for each in name[-60:])
+            plain_name = "".join(char if char.isalnum() or char in ".-" else "_" for char in name[-60:])
             with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)
     except OSError as error:
-        reason = f"The evidence cannot be saved in {shell_quote(directory)}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None
+        reason = f"Cannot save the evidence in {shell_quote(directory)}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Specify a directory that does not exist yet.") from None

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The images of a request, as their registries have them now: a tag can move."""
+"""Checks the container images in a request against their registries.
+
+The registry is queried during every review, because a tag can be moved to a different image at any time.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -13,16 +16,16 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
 
-_OTHER_IMAGE: Final = "is another image than was requested"
+_OTHER_IMAGE: Final = "does not match the image in the request"
 
 
 class ResolvedImage(Frozen):
-    """What was requested, and what the registry said."""
+    """A requested container image, together with the registry's description of that image."""
 
     requested: RequestedImage
     described: ImageDescription
     was_typed: bool = False
-    """Whether the user of this machine typed the address, which allows the machine to contact it."""
+    """Whether the local user typed the image reference, which permits the agent to contact its registry."""
 
     @property
     def repository(self) -> str:
@@ -31,19 +34,19 @@ class ResolvedImage(Frozen):
 
     @property
     def matches(self) -> bool:
-        """With all its platforms and no more: each digest in a request gets approved."""
+        """Whether the registry has exactly the requested digests, all of which an approval would cover."""
         return set(self.described.artifacts) == set(self.requested.subjects)
 
     @property
     def objection(self) -> str | None:
-        """Why nobody may approve it."""
-        if trouble := self.described.trouble:
-            return None if trouble.is_away else f"cannot be approved: {trouble.reason}"
+        """The reason why the image must not be approved, or None. An unreachable registry is not a reason."""
+        if error := self.described.trouble:
+            return None if error.is_away else f"cannot be approved: {error.reason}"
         return None if self.matches else _OTHER_IMAGE
 
 
-def name_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
-    """Return the images that a requester's tags name now."""
+def resolve_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
+    """Resolve the image references that a requester typed to the digests that they currently point to."""
     described = describe([ImageQuery(address=address) for address in addresses])
     for image_description in described:
         if image_description.trouble:
@@ -54,7 +57,7 @@ def name_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     )
 
 
-def look_at_images(
+def describe_requested_images(
     artifacts: Sequence[Subject], released: Sequence[Subject], fetch: tuple[str, ...]
 ) -> tuple[ResolvedImage, ...]:
     """Describe the images of a request, contacting only the registries that ``fetch`` allows."""
@@ -69,27 +72,29 @@ def look_at_images(
     )
 
 
-def find_in_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:
-    """The last two are the codes that files have for the same."""
+def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:
+    """Yield findings for the images. ``missing`` and ``other`` are the codes for unchecked and mismatched."""
     for image in images:
         address = image.requested.address
         if objection := image.objection:
-            says = "What the registry has is not the requested image, or cannot be approved"
+            says = "The image in the registry does not match the request, or cannot be approved"
             yield Finding(code=other, mark=Severity.CRITICAL, says=says, quotes=(address, objection))
-        elif trouble := image.described.trouble:
-            quotes = address, trouble.reason, trouble.next_step
+        elif error := image.described.trouble:
+            quotes = address, error.reason, error.next_step
             yield Finding(code=missing, mark=Severity.WARNING, says="An image was not checked", quotes=quotes)
         else:
-            says = "The image matches, but comes from where the requester says"
+            says = "The image matches the request, but comes from a registry that the requester chose"
             yield Finding(code="in-registry", mark=Severity.UNKNOWN, says=says, quotes=(address,))
             yield from image.described.findings
 
 
 def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:
+    """Raise an error if any image differs from the request or cannot be approved for another reason."""
     for image in images:
         if image.objection:
-            why = image.described.trouble.explain().reason if image.described.trouble else ""
-            what = f"cannot be approved ({why})" if why else _OTHER_IMAGE
-            reason = f"Nothing was signed: {shell_quote(image.requested.address)} {what}"
-            next_step = "Ask the requester why, or reject it:" if reject_command else "Name the image again."
+            cause = image.described.trouble.explain().reason if image.described.trouble else ""
+            problem = f"cannot be approved ({cause})" if cause else _OTHER_IMAGE
+            reason = f"Nothing was signed, because {shell_quote(image.requested.address)} {problem}"
+            ask_requester = "Ask the requester for an explanation. To reject the request, run:"
+            next_step = ask_requester if reject_command else "Specify the image again with --image."
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")

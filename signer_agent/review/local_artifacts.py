@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The artifacts as this machine has them, and what follows from that."""
+"""Finds or downloads the signer's copies of a release's files, and checks their hashes."""
 
 import os
 from argparse import ArgumentParser
@@ -29,7 +29,7 @@ OTHER_BYTES: Final = "other-bytes"
 
 
 class ArtifactSources(Frozen):
-    """Where a signer lets this machine look."""
+    """Where to look for a release's files, and whether to download missing files or offer to do so."""
 
     paths: tuple[str, ...] = ()
     download: bool = False
@@ -37,11 +37,11 @@ class ArtifactSources(Frozen):
 
 
 class LocalArtifacts(Frozen):
-    """What was hashed for a request."""
+    """The files that were hashed, and the images that were resolved, for a request."""
 
     hashed: tuple[HashedFile, ...] = ()
     not_downloaded: str | None = None
-    """Why the requester's address did not help."""
+    """A message that explains why missing files were not downloaded from the requester's URL."""
     images: "tuple[ResolvedImage, ...]" = ()
 
 
@@ -53,11 +53,14 @@ class FileOptions:
 
 
 def add_file_options(parser: ArgumentParser) -> None:
-    parser.add_argument("files", nargs="*", metavar="FILE", help="your copies, or their directory")
-    parser.add_argument("--download", action="store_true", help="get missing files where the requester says")
+    """Add the arguments that tell a review where to find the release's files."""
+    add = parser.add_argument
+    add("files", nargs="*", metavar="FILE", help="your copies of the release files, or their directory")
+    add("--download", action="store_true", help="download missing files from the requester's URL")
 
 
-def usual_directories(settings: AgentSettings) -> list[str]:
+def default_directories(settings: AgentSettings) -> list[str]:
+    """Return the directories to search by default: the ``artifacts`` setting, then the current directory."""
     return [""] if settings.artifacts is None else [str(settings.artifacts), ""]
 
 
@@ -69,13 +72,22 @@ def gather_files(
     private_directory: str,
     released: Sequence[Subject] = (),
 ) -> LocalArtifacts:
-    """Hash the files, and ask the registries of images; those are compared with what was ``released``."""
+    """Hash the local copies of a request's files, and look up its images in their registries.
+
+    Args:
+        request: The request under review.
+        address: The URL that the requester provided for downloading the files, if any.
+        sources: The paths that the signer specified, and whether downloading is allowed.
+        settings: The agent's settings.
+        private_directory: The directory in which to save downloaded files.
+        released: The previous release's artifacts, which the images are compared with.
+    """
     files = _gather_plain_files(request, address, sources, settings, private_directory)
     if not any(subject.uri for subject in request.artifacts):
         return files
-    from signer_agent.review.images import look_at_images
+    from signer_agent.review.images import describe_requested_images
 
-    return replace(files, images=look_at_images(request.artifacts, released, settings.fetch))
+    return replace(files, images=describe_requested_images(request.artifacts, released, settings.fetch))
 
 
 def _gather_plain_files(
@@ -85,8 +97,8 @@ def _gather_plain_files(
     settings: AgentSettings,
     private_directory: str,
 ) -> LocalArtifacts:
-    """Hash the signer's own copies; download what is missing, if they agree."""
-    hashed = find_artifacts(request, sources.paths, usual_directories(settings), progress_meter("Hashing"))
+    """Hash the signer's own copies of the files, and download missing files if the signer allows it."""
+    hashed = find_artifacts(request, sources.paths, default_directories(settings), progress_meter("Hashing"))
     missing = [subject for subject in _missing(request, hashed) if subject.uri is None]
     if address is None or not missing:
         return LocalArtifacts(hashed=tuple(hashed))
@@ -94,8 +106,10 @@ def _gather_plain_files(
     from quorumseal.artifacts.downloads import download_artifacts, is_allowed
     from quorumseal.system.http_client import HttpRequestError
 
-    if not (sources.download or is_allowed(address, settings.fetch) or _agrees(address, sources)):
-        return LocalArtifacts(hashed=tuple(hashed), not_downloaded=f"--download gets them from {address}")
+    if not (sources.download or is_allowed(address, settings.fetch) or _confirm_download(address, sources)):
+        return LocalArtifacts(
+            hashed=tuple(hashed), not_downloaded=f"Available with --download from {address}"
+        )
     try:
         hashed += download_artifacts(
             address, missing, private_directory, settings.fetch, progress_meter("Downloading")
@@ -105,41 +119,42 @@ def _gather_plain_files(
     return LocalArtifacts(hashed=tuple(hashed))
 
 
-def find_in_files(request: Request, files: LocalArtifacts) -> Iterator[Finding]:
+def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Finding]:
+    """Yield findings that say whether each file and image is available and matches the request."""
     if files.images:
-        from signer_agent.review.images import find_in_images
+        from signer_agent.review.images import findings_from_images
 
-        yield from find_in_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
+        yield from findings_from_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
     in_images = {artifact for image in files.images for artifact in image.requested.subjects}
     if others := [file for file in files.hashed if not file.matches]:
-        says = f"{count_text(len(others), 'file has', 'files have')} other bytes than were requested"
+        says = f"{count_text(len(others), 'file does not match its hash', 'files do not match their hashes')}"
+        says += " in the request"
         yield Finding(code=OTHER_BYTES, mark=Severity.CRITICAL, says=says, quotes=tuple(map(_source, others)))
     if missing := [subject for subject in _missing(request, files.hashed) if subject not in in_images]:
-        says = f"{count_text(len(missing), 'file is', 'files are')} not on this machine, and not checked"
+        says = f"{count_text(len(missing), 'file was', 'files were')} not found locally and not checked"
         quotes = (*filter(None, [files.not_downloaded]), *(subject.name for subject in missing))
         yield Finding(code=FILES_MISSING, mark=Severity.WARNING, says=says, quotes=quotes)
     if others or missing or not files.hashed:
         return
     if any(file.is_downloaded for file in files.hashed):
-        says = "The files match, but come from where the requester says: you have no copy of your own"
+        says = "The files match the request, but were downloaded from a URL that the requester chose"
         yield Finding(code="downloaded", mark=Severity.UNKNOWN, says=says)
     else:
-        says = "The files on this machine have the requested bytes"
+        says = "The local copies of the files match the hashes in the request"
         yield Finding(code="same-bytes", mark=Severity.PROVED, says=says)
 
 
 def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
-    """Refuse what no option overrides."""
+    """Raise an error for problems that no option can override, such as a file with the wrong hash."""
     if files.images:
         from signer_agent.review.images import check_images
 
         check_images(files.images, reject_command)
     for file in files.hashed:
         if not file.matches:
-            reason = f"Nothing was signed: {as_name(_source(file))} has other bytes than were requested"
-            next_step = (
-                "Name the right file; or, if yours is right:" if reject_command else "Name the right file."
-            )
+            reason = f"Nothing was signed, because {as_name(_source(file))} does not match the requested hash"
+            next_step = "Check that you specified the correct file."
+            next_step += " If your copy is correct, reject the request:" if reject_command else ""
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
         check_is_no_manifest(file.path, file.sha256, file.artifact.name)
 
@@ -153,7 +168,7 @@ def _source(file: HashedFile) -> str:
     return file.artifact.name if file.is_downloaded else os.path.normpath(file.path)
 
 
-def _agrees(address: str, sources: ArtifactSources) -> bool:
+def _confirm_download(address: str, sources: ArtifactSources) -> bool:
     if not sources.may_ask or not can_ask():
         return False
     try:

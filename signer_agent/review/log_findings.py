@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the log alone says about a request.  An ordinary release gets none of these findings."""
+"""Produces findings about a request from the log alone, without examining the release's files.
+
+These findings flag unusual requests, such as one that was rejected before, lifts a revocation, or uses a
+version that imitates another. An ordinary release has none of them.
+"""
 
 import re
 from collections import Counter
@@ -22,65 +26,71 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.untrusted_text import visible
 
 REJECTED_BY_YOU: Final = "rejected-by-you"
-_SAME_TO_THE_EYE: Final = str.maketrans("oli_-+", "011...")
+_LOOKALIKE_CHARACTERS: Final = str.maketrans("oli_-+", "011...")
 
 
 class RequestContext(Frozen):
-    """What the signer's own replica knows about a request."""
+    """The information about a request that comes from the signer's own copy of the log."""
 
-    cases: tuple[CeremonyState, ...]
-    """All of its version; its own, too, once it is logged."""
+    ceremonies: tuple[CeremonyState, ...]
+    """All logged requests for the same version, including the request under review if it has been sent."""
     attachments: Mapping[str, Attachment]
     evidence: frozenset[str]
-    """The names of the evidence that this machine has."""
+    """The names of the evidence files that are available to this agent."""
     revocations: Mapping[str, Revocation]
-    """The product's revocations and holds, by their commits."""
+    """The product's revocations and holds, keyed by the digest of their commit entries."""
     last_versions: tuple[str, ...] = ()
-    """Some that were released of the product, the newest first."""
+    """The product's most recently released versions, from newest to oldest."""
     sharing_versions: tuple[str, ...] = ()
-    """Of a revocation or hold: other releases that have one of its files."""
+    """For a revocation or hold, the other released versions that contain any of the same files."""
     unlogged_objector: str | None = None
-    """This signer's name, if the journal has a rejection that applies to the request."""
+    """This signer's name, if they signed a rejection of these files that never reached the log."""
 
 
-def find_in_log(request: Request, request_context: RequestContext, *, at: datetime) -> Iterator[Finding]:
+def findings_from_log(
+    request: Request, request_context: RequestContext, *, at: datetime
+) -> Iterator[Finding]:
+    """Yield all findings about a request that can be derived from the log."""
     if request.on_behalf_of is not None:
-        says = f"The machine {request.signer} says that it asks for {request.on_behalf_of}"
+        says = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
         yield Finding(code="by-machine", mark=Severity.CLAIM, says=says)
-    for ceremony_state in request_context.cases:
+    for ceremony_state in request_context.ceremonies:
         if ceremony_state.request.digest == request.digest:
             yield from _find_missing_texts(ceremony_state, request_context)
             yield from _find_rejections(ceremony_state)
     if name := request_context.unlogged_objector:
-        yield _alarm(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
+        yield _critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
-        yield _warning("waiver", f"Nobody has to check {names_text(sorted(request.waivers))}")
+        yield _warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
     if not request.action.releases:
-        yield from _find_reach(request, request_context)
+        yield from _find_affected_releases(request, request_context)
         return
-    yield from _find_other_requests(request, request_context.cases)
+    yield from _find_other_requests(request, request_context.ceremonies)
     yield from _find_revocations(request, request_context.revocations, at)
     if not any(
         ceremony_state.is_committed and ceremony_state.request.action.releases
-        for ceremony_state in request_context.cases
+        for ceremony_state in request_context.ceremonies
     ):
-        yield from find_odd_version(request.version, request_context.last_versions)
-    yield from find_odd_names([subject.name for subject in request.artifacts])
+        yield from find_suspicious_version(request.version, request_context.last_versions)
+    yield from find_suspicious_names([subject.name for subject in request.artifacts])
 
 
-def find_odd_version(version: str, last_versions: Sequence[str]) -> Iterator[Finding]:
-    if twins := [each for each in last_versions if each != version and _looks(each) == _looks(version)]:
-        yield _warning("look-alike-version", f"Version {version} looks like {twins[0]}, which is released")
+def find_suspicious_version(version: str, last_versions: Sequence[str]) -> Iterator[Finding]:
+    """Warn if a version looks like a released version, such as 1.O for 1.0, or is lower than the latest."""
+    if twins := [other for other in last_versions if other != version and _fold(other) == _fold(version)]:
+        yield _warning("look-alike-version", f"Version {version} looks like the released version {twins[0]}")
     own, last = _numbers(version), _numbers(last_versions[0]) if last_versions else ()
     if own and own < last:
-        yield _warning("lower-version", f"Version {version} is lower than the last, {last_versions[0]}")
+        says = f"Version {version} is lower than the last released version, {last_versions[0]}"
+        yield _warning("lower-version", says)
 
 
-def find_odd_names(names: Sequence[str]) -> Iterator[Finding]:
+def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
+    """Warn about file names that contain deceptive characters, or that collide on some file systems."""
     folded = {name: normalize("NFKC", name).casefold().rstrip(". ") for name in names}
     uses = Counter(folded.values())
     if odd := [name for name in names if uses[folded[name]] > 1 or visible(name, limit=len(name)) != name]:
-        yield _warning("look-alike-name", f"{count_text(len(odd), 'name')} could be taken for another", odd)
+        yield _warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
 
 
 def _find_missing_texts(ceremony_state: CeremonyState, request_context: RequestContext) -> Iterator[Finding]:
@@ -88,22 +98,27 @@ def _find_missing_texts(ceremony_state: CeremonyState, request_context: RequestC
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
         return
     if notes.reason is not None and notes.reason not in request_context.attachments:
-        yield _alarm("reason-missing", f"What {ceremony_state.request.signer} wrote is erased, or withheld")
+        yield _critical(
+            "reason-missing", f"The reason from {ceremony_state.request.signer} was erased or withheld"
+        )
     if missing := [
         evidence.name for evidence in notes.evidence if evidence.name not in request_context.evidence
     ]:
-        yield _warning("evidence-missing", "Evidence is named, but erased or withheld", missing)
+        yield _warning("evidence-missing", "Evidence listed in the request was erased or withheld", missing)
 
 
 def _find_rejections(ceremony_state: CeremonyState) -> Iterator[Finding]:
     if rejecting := ceremony_state.objectors:
-        yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected it")
+        yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected this request")
 
 
-def find_colleagues_warnings(
+def find_other_signers_warnings(
     ceremony_state: CeremonyState, attached: AttachmentSet, own: Iterable[Finding]
 ) -> Iterator[Finding]:
-    """Yield one finding for all that only others saw: a script must not sign past their words."""
+    """Yield findings for the warnings that other signers reported but the local review did not find.
+
+    This turns those warnings into local ones, so that a script that uses ``--yes`` cannot ignore them.
+    """
     known = {
         (finding.code, severity)
         for finding in own
@@ -119,7 +134,9 @@ def find_colleagues_warnings(
         and (finding.code, finding.mark) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
-        yield _alarm(MISSING_FINDINGS.code, f"What {names_text(unknown)} found is erased, or withheld")
+        yield _critical(
+            MISSING_FINDINGS.code, f"The findings of {names_text(unknown)} were erased or withheld"
+        )
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
         severity = (
             Severity.CRITICAL
@@ -127,24 +144,24 @@ def find_colleagues_warnings(
             else Severity.WARNING
         )
         who, codes = sorted({name for name, _ in theirs}), sorted({finding.code for _, finding in theirs})
-        says = f"{names_text(who)} signed with warnings that this machine did not find"
+        says = f"{names_text(who)} reported warnings that this review did not find"
         yield Finding(code=COLLEAGUE_WARNED, mark=severity, says=says, quotes=(", ".join(codes),))
 
 
-def _find_other_requests(request: Request, cases: Iterable[CeremonyState]) -> Iterator[Finding]:
+def _find_other_requests(request: Request, ceremonies: Iterable[CeremonyState]) -> Iterator[Finding]:
     others = [
         ceremony_state
-        for ceremony_state in cases
+        for ceremony_state in ceremonies
         if ceremony_state.request.action.releases and ceremony_state.request.digest != request.digest
     ]
     rejecting: set[str] = set()
     for ceremony_state in others:
-        is_settled = (
-            ceremony_state.is_committed and ceremony_state.request.action is Action.RELEASE
-        )  # a full quorum knew of them
+        # After a regular release is approved, earlier rejections no longer matter: a full quorum saw them.
+        is_settled = ceremony_state.is_committed and ceremony_state.request.action is Action.RELEASE
         rejecting = set() if is_settled else rejecting | ceremony_state.objectors
     if rejecting:
-        yield _warning("rejected-before", f"{names_text(sorted(rejecting))} rejected this version before")
+        names = names_text(sorted(rejecting))
+        yield _warning("rejected-before", f"{names} rejected an earlier request for this version")
 
     differing = [
         ceremony_state
@@ -153,61 +170,75 @@ def _find_other_requests(request: Request, cases: Iterable[CeremonyState]) -> It
     ]
     replaced = find_superseded(request)
     if any(ceremony_state.is_committed for ceremony_state in differing):
-        yield _warning("other-release", "This version was released before, with other files")
+        yield _warning("other-release", "This version was already released with different files")
     elif any(
         ceremony_state.ending is None and ceremony_state.request.digest != replaced
         for ceremony_state in differing
     ):
-        yield _warning("other-request", "Another request for this version is open, with other files")
+        yield _warning("other-request", "Another open request for this version has different files")
     elif differing:
-        says = "This version was asked for before, with other files"
+        says = "An earlier request for this version had different files"
         yield Finding(code="earlier-request", mark=Severity.FACT, says=says)
 
 
 def _find_revocations(
     request: Request, revocations: Mapping[str, Revocation], at: datetime
 ) -> Iterator[Finding]:
-    """A verifier believes ``lifts``, so signers must know what each frees (What signers must check)."""
+    """Yield findings about the revocations and holds that a request lifts or is affected by.
+
+    Verifiers accept a request's ``lifts`` field without further checks, so approvers must be told what each
+    lift makes usable again. See "What signers must check" in the specification.
+    """
     if not request.lifts <= revocations.keys():
-        yield _alarm("lift-unknown", "It lifts a revocation or hold that this machine has never seen")
+        yield _critical(
+            "lift-unknown", "The request lifts a revocation or hold that the local log does not have"
+        )
     hashes = {subject.digest.sha256 for subject in request.artifacts}
     for commit, revocation in revocations.items():
-        what = (
-            f"the {'hold' if revocation.until else 'revocation'} of {revocation.product} {revocation.version}"
-        )
-        has_bytes = bool(revocation.artifacts & hashes)
+        kind = "hold on" if revocation.until else "revocation of"
+        stop = f"the {kind} {revocation.product} {revocation.version}"
+        shares_files = bool(revocation.artifacts & hashes)
         if commit in request.lifts:
-            frees = "the very bytes that were stopped" if has_bytes else "other bytes than were stopped"
-            yield _warning("lift", f"It lifts {what}, for {frees}")
-        elif (has_bytes or revocation.version == request.version) and revocation.holds_at(at):
-            yield _alarm("stopped", f"It falls under {what}, so consumers will refuse it")
-        elif has_bytes:
-            yield _warning("held-before", f"It has bytes that were under {what}")
+            files = "contains some of the same files" if shares_files else "contains different files"
+            yield _warning("lift", f"The request lifts {stop}, and {files}")
+        elif (shares_files or revocation.version == request.version) and revocation.holds_at(at):
+            yield _critical(
+                "stopped", f"Verification of this release will fail, because {stop} applies to it"
+            )
+        elif shares_files:
+            yield _warning("held-before", f"The request contains files that were affected by {stop}")
 
 
-def _find_reach(request: Request, request_context: RequestContext) -> Iterator[Finding]:
-    """A revocation stops its bytes under every version, so one of an old version could hit the newest."""
+def _find_affected_releases(request: Request, request_context: RequestContext) -> Iterator[Finding]:
+    """Warn if a revocation or hold would affect releases other than the version that it names.
+
+    A revocation applies to its files in every version. An attacker could therefore disable the newest
+    release by listing its files in a harmless-looking revocation of an old version.
+    """
     released = [
         ceremony_state.request
-        for ceremony_state in request_context.cases
+        for ceremony_state in request_context.ceremonies
         if ceremony_state.is_committed and ceremony_state.request.action.releases
     ]
     if not released:
         yield _warning("never-released", f"{request.product} {request.version} was never released")
-    own = {artifact.digest for each in released for artifact in each.artifacts}
-    if foreign := [subject.name for subject in request.artifacts if subject.digest not in own]:
-        yield _alarm("other-files", "It also stops files that this version never had", foreign)
+    own = {artifact.digest for release in released for artifact in release.artifacts}
+    if unrelated := [subject.name for subject in request.artifacts if subject.digest not in own]:
+        yield _critical(
+            "other-files", "The request also affects files that were never in this version", unrelated
+        )
     if request_context.sharing_versions:
         versions = names_text(request_context.sharing_versions)
-        yield _warning("shared-files", f"It also stops files of {request.product} {versions}")
+        yield _warning("shared-files", f"The request also affects files in {request.product} {versions}")
 
 
-def _looks(version: str) -> str:
-    return version.casefold().removeprefix("v").translate(_SAME_TO_THE_EYE)
+def _fold(version: str) -> str:
+    """Normalize a version so that versions that look alike compare as equal."""
+    return version.casefold().removeprefix("v").translate(_LOOKALIKE_CHARACTERS)
 
 
 def _numbers(version: str) -> tuple[int, ...]:
-    """Schemes differ in all but their first numbers, in which 1.0 is 1.0.0."""
+    """Return a version's leading numbers without trailing zeros. Suffixes are ignored, as schemes differ."""
     found = re.match(r"[vV]?(\d+(?:\.\d+)*)", version)
     return tuple(map(int, re.sub(r"(\.0+)+\Z", "", found[1]).split("."))) if found else ()
 
@@ -216,5 +247,5 @@ def _warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
     return Finding(code=code, mark=Severity.WARNING, says=says, quotes=tuple(quotes))
 
 
-def _alarm(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
+def _critical(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
     return Finding(code=code, mark=Severity.CRITICAL, says=says, quotes=tuple(quotes))

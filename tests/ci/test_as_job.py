@@ -53,9 +53,9 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         ("file --as-job host:1", "", "the CI provider did not supply one"),
         ("file --as-job host:1", "a secret\n", "is not a valid token"),
         ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
-        ("file --as-job host:1 --role release", "a.b.c", "and nothing else"),
-        ("file --as-job host:1 --waive tests", "a.b.c", "and nothing else"),
-        ("--print-audience", "", "A job names a release, its files"),
+        ("file --as-job host:1 --role release", "a.b.c", "can add only --evidence"),
+        ("file --as-job host:1 --waive tests", "a.b.c", "can add only --evidence"),
+        ("--print-audience", "", "A CI job must give a release with files"),
     ],
 )
 def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: str, says: str) -> None:

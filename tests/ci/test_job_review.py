@@ -195,7 +195,11 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
         pytest.fail("The request was examined although its token is invalid.")
 
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
-    for function in ("images.look_at_images", "inspection.gather_sample", "diff.gather_sample"):
+    for function in (
+        "images.describe_requested_images",
+        "inspection.build_inspection_input",
+        "diff.build_inspection_input",
+    ):
         monkeypatch.setattr(f"signer_agent.review.{function}", fail)
     image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
     acme.ask(artifacts=(*ASK.artifacts, image))
@@ -259,7 +263,7 @@ def test_nobody_approves_without_the_add_on(
 ) -> None:
     monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", parts)
     acme.ask()
-    acme.check_nobody_approves("cannot check a job's token")
+    acme.check_nobody_approves("cannot verify a CI job's token")
 
 
 def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
@@ -286,7 +290,7 @@ def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme
     acme.people.build(b"worm")
     acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
     for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
-        assert "named no files" in acme.people.refused("bob", f"{line} --yes", ends=2).text
+        assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", ends=2).text
 
 
 def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_it(acme: Acme) -> None:
@@ -302,7 +306,7 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
     acme.people.org.reject(acme.people.org.reject(first, "carol"), "dan")
     acme.ask({TOKEN_FILE: token})
     assert (
-        "carol and dan rejected this version before"
+        "carol and dan rejected an earlier request for this version"
         in acme.people.refused("alice", "approve widget@1.0 --yes").text
     )
     assert not acme.machine_approves()

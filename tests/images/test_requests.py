@@ -80,7 +80,7 @@ def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registr
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
     refused = people.refused("alice", "approve widget@1.0 --yes")
     assert "An image was not checked" in refused.text
-    assert "despite 1 warning" in people.paste("alice", refused).text
+    assert "accepting 1 warning" in people.paste("alice", refused).text
 
 
 def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, registry: FakeRegistry) -> None:

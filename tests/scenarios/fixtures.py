@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts that stories have besides Acme: a consumer, a team of three, and a thief."""
+"""Shared helpers for the scenario tests: a consumer, a team of three signers, and a key thief."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -34,7 +34,7 @@ PAIR: Final = (need("engineering", 2),)
 
 
 def answer(acme: ExampleOrg, bundle: bytes, status: bytes | None = None, **trusting: Any) -> str:
-    """Return what a consumer hears now.  Whoever has a status requires it, unless ``trusting`` says no."""
+    """Return a consumer's verification result. By default, a status file is required if one is given."""
     trust = replace(acme.trust, **{"status_required": status is not None, **trusting})
     inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     try:
@@ -45,7 +45,7 @@ def answer(acme: ExampleOrg, bundle: bytes, status: bytes | None = None, **trust
 
 
 def team_of_three(witness_threshold: int = 1) -> ExampleOrg:
-    """All three approve a release, two revoke or govern, and each laptop is a witness."""
+    """A release needs all three signers, a revocation or policy change needs two, and all are witnesses."""
     people = TEAM.split()
     root = replace(
         FIRST.root, quorum=(need("root", 2),), signers=tuple(signer(person, "root") for person in people)
@@ -69,13 +69,13 @@ def team_of_three(witness_threshold: int = 1) -> ExampleOrg:
 
 
 def replace_sams_laptop(team: ExampleOrg, good_until: str) -> None:
-    """The two others sign one root and one policy."""
+    """Recover from the theft by having the two other signers sign a new root of trust and a new policy."""
     governance = team.log.governance
     team.witnesses = [witness for witness in team.witnesses if witness.laptop != "sam"]
     team.change(
         "erin rae",
         root=replace(
-            governance.root, signers=tuple(signer(each, "root") for each in ("erin", "sam/2", "rae"))
+            governance.root, signers=tuple(signer(name, "root") for name in ("erin", "sam/2", "rae"))
         ),
         signers=governance.signers_with(signer("sam/2", "engineering")),
         log=log("erin sam/2 rae", governance.policy.log.threshold),
@@ -84,7 +84,7 @@ def replace_sams_laptop(team: ExampleOrg, good_until: str) -> None:
 
 
 def forged_bundle(governance: PolicyFixture, at: datetime, approvers: str, witnesses: str) -> bytes:
-    """By whoever has these keys, rita's and the log's, with any date."""
+    """Forge a release with any date, as a thief who has the given keys, rita's key, and the log key."""
     private, asked = UncheckedLog(governance, at), request("rita", governance.policy, at)
     private.add(asked, sign(asked, "rita"), at)
     for by in approvers.split():

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What those who govern can do, and those who once did.  Each ``limit`` succeeds, as section 4 grants."""
+"""Attacks by current and former policy administrators.
+
+Tests named ``limit`` show attacks that succeed, which section 4 of the specification documents as limits.
+"""
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file
@@ -14,7 +17,7 @@ from tests.scenarios.fixtures import PAIR, VERIFIED, answer, forged_bundle, forg
 def after_the_founders_left() -> ExampleOrg:
     """Nothing was stolen, so no key is revoked."""
     acme = ExampleOrg()
-    acme.witnesses = [HonestWitness(each, acme.trust.root) for each in ("erin", "frank")]
+    acme.witnesses = [HonestWitness(name, acme.trust.root) for name in ("erin", "frank")]
     acme.change(
         "erin frank",
         root=replace(ROOT, quorum=(need("root", 2),), signers=ROOT.signers[4:]),
@@ -53,7 +56,7 @@ def test_limit_the_root_revokes_a_key_for_all_time_and_can_undo_that() -> None:
 def test_limit_a_removed_product_verifies_and_cannot_be_revoked() -> None:
     acme = ExampleOrg()
     bundle = acme.release()
-    acme.change(rules=tuple(replace(each, products=names("gadget")) for each in FIRST.policy.rules))
+    acme.change(rules=tuple(replace(old, products=names("gadget")) for old in FIRST.policy.rules))
     assert answer(acme, bundle, acme.status()) == VERIFIED
     acme.release(action="revoke")
     assert {witness.error for witness in acme.witnesses} == {"request.invalid"}

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator against honest witnesses, who remember.  A ``limit`` succeeds, as section 4 grants."""
+"""Attacks by a malicious coordinator against honest witnesses, which remember the log that they have seen.
+
+Tests named ``limit`` show attacks that succeed, which section 4 of the specification documents as limits.
+"""
 
 from collections.abc import Callable
 

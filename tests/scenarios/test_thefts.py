@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lost and stolen laptops, and changed pages.  A ``limit`` succeeds, as section 4 grants."""
+"""Attacks that use lost or stolen laptops, or a modified approval page.
+
+Tests named ``limit`` show attacks that succeed, which section 4 of the specification documents as limits.
+"""
 
 import pytest
 
@@ -32,7 +35,7 @@ def test_a_team_of_three_recovers_from_a_stolen_laptop_without_waiting() -> None
 
     replace_sams_laptop(team, good_until)
     afresh = team.release("erin sam/2 rae", "erin", version="1.1")
-    heard = [answer(team, each, team.status()) for each in (before, in_doubt, afresh)]
+    heard = [answer(team, bundle, team.status()) for bundle in (before, in_doubt, afresh)]
     assert heard == [VERIFIED, "release.revoked_key", VERIFIED]
     assert team.now - began == 2 * MINUTE  # one for each request
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two of three release in an emergency: by default after ten minutes without a veto, and for three days."""
+"""Break-glass releases by two of three signers, with the default veto window and three-day validity."""
 
 from datetime import timedelta
 from typing import Final
@@ -42,7 +42,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 
     skip_time(team, PAST_ITS_END)
 
-    lapsed = team.verify("1.1", "--allow-break-glass")  # with nothing but the files that they had
+    lapsed = team.verify("1.1", "--allow-break-glass")  # This uses only the earlier downloads.
     assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
     assert "its break-glass approval expired" in team.run("alice", "wait widget@1.1", ends=4).text
     again = f"break-glass widget@1.2 {team.build('1.2')} --reason 'Logins fail again.' --yes"
@@ -68,7 +68,7 @@ def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) ->
 
     record = team.run("alice", "wait widget@1.0 --json").json["record"]
     assert (record["verdict"]["condition"], record["next"]) == ("good", [])
-    team.publish("widget@1.0")  # beside the bundle that has lapsed
+    team.publish("widget@1.0")  # The expired break-glass bundle is still in the directory.
     verified = team.verify("1.0", "--json")
     assert (verified.exit, verified.json["provisional"]) == (0, False)
     assert verified.json["approvals"]["release"] == ["carol"]

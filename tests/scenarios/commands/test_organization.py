@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People come and go, the policy is renewed, and a laptop is stolen."""
+"""Scenarios in which signers join and leave, the policy is renewed, and a laptop is stolen."""
 
 import re
 import tomllib
@@ -17,7 +17,7 @@ PLAIN = "--new-key --no-passphrase --no-at-login --yes"
 
 
 def give_status(team: ProcessOrg, answer: CommandResult) -> None:
-    """Give consumers the status file that a screen names."""
+    """Give consumers the status file whose path a command printed."""
     [named] = re.findall(r"publish the updated status file: (\S+)", answer.text)
     team.give("consumer", Path(named))
 
@@ -70,13 +70,13 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
     skip_time(team, timedelta(days=400))
     for line in (f"request widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --reason Fire --yes"):
         assert team.run("alice", line, ends=3).code == "policy.expired"
-    assert team.run("bob", "list").text.endswith("The root must renew it: quorumseal policy edit --renew")
+    assert team.run("bob", "list").text.endswith("must renew it by running: quorumseal policy edit --renew")
 
     name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
     team.run("alice", f"fetch --log {stick}/log")
     signed = team.run("carol", f"policy sign {name} --from {stick}/log --out {stick}/out --yes")
     assert "alice signed" in signed.text
-    assert "The new policy holds" in team.run("bob", f"submit {stick}/out").text
+    assert "The new policy is now active" in team.run("bob", f"submit {stick}/out").text
     team.release("1.0")
     team.publish("widget@1.0")
     assert team.verify("1.0").exit == 0
@@ -118,7 +118,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     for name in ("bob", "carol-new"):
         team.run(name, "approve --reapprove --yes")
     team.publish("widget@1.1")
-    assert [team.verify(each).exit for each in ("1.0", "1.1", "1.2")] == [0, 0, 4]
+    assert [team.verify(version).exit for version in ("1.0", "1.1", "1.2")] == [0, 0, 4]
 
     found = team.run("bob", "audit check --json", ends=3).json["to_explain"]
     [lost] = found["keys"]

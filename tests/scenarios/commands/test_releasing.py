@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the founding to a verified file, and every other way in which a request ends; on both databases."""
+"""The path from initial setup to a verified file, and every other outcome of a request, on both databases."""
 
 from datetime import timedelta
 
@@ -34,7 +34,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
     assert (verified.exit, verified.json["provisional"]) == (0, False)
     assert verified.json["approvals"] == {role: [name] for name, role in THREE.items()}
 
-    # What the coordinator publishes by itself does as well, and consumers need no coordinator.
+    # The bundles that the coordinator publishes also verify, without access to the coordinator.
     acme.stop()
     published = acme.machine(OPERATOR) / "quorumseal-coordinator" / "published"
     for name in ("widget@1.0.quorumseal.json", "status.json"):
@@ -61,7 +61,7 @@ def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_los
     acme.run("alice", "cancel widget@1.1 --yes")
     assert "cancelled" in acme.run("bob", "approve widget@1.1 --yes", ends=3).text
     listed = acme.run("carol", "list --json").json["releases"]
-    assert {each["version"]: each["verdict"]["state"] for each in listed} == {
+    assert {record["version"]: record["verdict"]["state"] for record in listed} == {
         "1.0": "rejected",
         "1.1": "cancelled",
     }

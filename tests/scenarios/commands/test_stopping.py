@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A published release is held for a while, or revoked for good."""
+"""Scenarios in which an approved release is put on hold or permanently revoked."""
 
 from datetime import timedelta
 
@@ -46,7 +46,7 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
     acme.run("bob", "revoke widget@1.0 --reason 'It deletes the cache.' --yes")
     approved = acme.run("carol", "approve widget@1.0 --yes").text.partition("You approved")[2]
     answers = [
-        acme.run("alice", "list"),  # her machine last saw it published
+        acme.run("alice", "list"),  # Her agent last saw the release as valid.
         acme.run("alice", "show widget@1.0", ends=None),
         acme.run("bob", "wait widget@1.0", ends=4),
         acme.run("bob", "fetch widget@1.0", ends=4),
@@ -58,7 +58,7 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
     acme.publish("--status")
     assert verified(acme) == (4, "release.revoked")
     acme.run("consumer", "trust update --status status.json")
-    status.write_bytes(before)  # a mirror that is behind, or lies, cannot undo what they kept
+    status.write_bytes(before)  # A stale or malicious mirror cannot undo a saved revocation.
     assert verified(acme) == (4, "release.revoked")
 
     renamed = acme.run("alice", "request widget@1.1 widget-1.0.tar.gz --yes", ends=None)

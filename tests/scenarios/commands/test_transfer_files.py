@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Logs travel as files: to a signer without a network, and to an auditor as the proof of a fork."""
+"""Log exports for an air-gapped signer, and for an auditor as proof of a split view."""
 
 import shutil
 
@@ -29,7 +29,7 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     team.publish("widget@1.0")
     assert team.verify("1.0").exit == 0
 
-    team.release("1.1")  # alice's agent sees neither approval, nor what the approvers found
+    team.release("1.1")  # alice's agent does not see the approvals or their findings.
     transfer = team.carry_log("alice", "consumer")
     team.stop()
     assert team.run("consumer", f"audit check {transfer} --trust trust.json --json").json["doubts"] == []
@@ -54,7 +54,7 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
         trust = "--trust trust.json" if copies else ""
         found = team.run(machine, f"audit check {copies} {trust} --json", ends=3).json["to_explain"]
-        assert {each["code"] for each in found["breaches"]} == {"fork"}
+        assert {violation["code"] for violation in found["breaches"]} == {"fork"}
     team.stop("twin")
 
     place = f"--address {team.address} --listen {team.address}"

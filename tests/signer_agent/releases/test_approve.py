@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A signer signs what their own machine hashed and showed, and nothing else."""
+"""An approval covers only the files and findings that the signer's own computer hashed and displayed."""
 
 from pathlib import Path
 
@@ -76,7 +76,7 @@ def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(
     (people.directory / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
-    assert "despite 1 warning" in people.paste("alice", answer).text
+    assert "accepting 1 warning" in people.paste("alice", answer).text
     people.build(GOOD)
     assert "--accept-warnings colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 
@@ -198,7 +198,7 @@ def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people.org.ask()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
-    assert (refused.code, "no inspector has made the check tests" in refused.text) == ("review.checks", True)
+    assert (refused.code, "could not run these checks: tests" in refused.text) == ("review.checks", True)
     assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
     people.run("carol", f"{APPROVE} --yes {despite}")
 
@@ -213,11 +213,11 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
     with serving(serve) as host:
         people.run("rita", f"{START} --download http://{host}/dist")
         (people.directory / ARTIFACT).unlink()
-        assert "--download gets them" in people.refused("alice", f"{APPROVE} --yes").text
+        assert "Available with --download" in people.refused("alice", f"{APPROVE} --yes").text
         assert "download failed" in people.refused("alice", APPROVE, "yes").text
         home = people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
-        assert "you have no copy of your own" in people.run("alice", f"{APPROVE} --yes").text
+        assert "from a URL that the requester chose" in people.run("alice", f"{APPROVE} --yes").text
     assert asked == [f"/dist/{ARTIFACT}"]
 
 
@@ -261,4 +261,4 @@ def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) 
     assert people.signers() == ["alice"]
     people.run("dan", "reject widget@1.0 --reason No --yes --from log.transfer --out late.transfer")
     people.run("carol", f"{APPROVE} --yes")
-    assert "did not arrive" in people.run("rita", "submit late.transfer", ends=3).text
+    assert "could not be submitted" in people.run("rita", "submit late.transfer", ends=3).text

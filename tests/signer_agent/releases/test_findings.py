@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a review finds in the log: little, and nothing about an ordinary release."""
+"""A review reports unusual requests based on the log, and reports nothing for an ordinary release."""
 
 import pytest
 
@@ -8,7 +8,11 @@ from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import Evidence, RequestNotes
-from signer_agent.review.log_findings import find_colleagues_warnings, find_odd_names, find_odd_version
+from signer_agent.review.log_findings import (
+    find_other_signers_warnings,
+    find_suspicious_names,
+    find_suspicious_version,
+)
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, HOUR, rule, subject
@@ -36,7 +40,7 @@ def found(people: CliOrg, version: str = "1.0") -> str:
     ],
 )
 def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, last: str, codes: str) -> None:
-    assert [finding.code for finding in find_odd_version(version, last.split())] == codes.split()
+    assert [finding.code for finding in find_suspicious_version(version, last.split())] == codes.split()
 
 
 @pytest.mark.parametrize(
@@ -52,7 +56,7 @@ def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, la
 def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
     names: list[str], odd: list[str]
 ) -> None:
-    assert [name for finding in find_odd_names(names) for name in finding.quotes] == odd
+    assert [name for finding in find_suspicious_names(names) for name in finding.quotes] == odd
 
 
 def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
@@ -97,10 +101,12 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
 
 
 def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
-    """Without the release before, another registry is only a warning; with it, an alarm."""
+    """A different registry is a warning without the previous release, but a critical finding with it."""
     alarm = Finding(code="other-registry", mark=Severity.CRITICAL, says="Another registry")
     asked, signed = people.org.ask(), attach(write_findings([alarm]))
     ceremony_state = people.org.case(people.org.approve(asked, "alice", notes={"findings": signed.digest}))
     attached = AttachmentSet({signed.digest: signed})
     for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.CRITICAL])):
-        assert [finding.mark for finding in find_colleagues_warnings(ceremony_state, attached, [own])] == more
+        assert [
+            finding.mark for finding in find_other_signers_warnings(ceremony_state, attached, [own])
+        ] == more

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``list``, ``show``, ``wait`` and ``fetch`` believe the replica, and no coordinator against it."""
+"""``list``, ``show``, ``wait`` and ``fetch`` trust the local log, even if the coordinator disagrees."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -18,7 +18,7 @@ from tests.harness.in_memory_org import ROOT, witnessed_log
 
 
 def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
-    return [each["version"] for each in people.run(who, f"list {options} --json").json["releases"]]
+    return [record["version"] for record in people.run(who, f"list {options} --json").json["releases"]]
 
 
 def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> None:
@@ -62,7 +62,7 @@ def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
         notes = RequestNotes(deadline=people.org.now + DAY, reason=reason.digest)
         people.org.ask(version=version, notes=notes.to_json())
     shown = people.run("bob", "list --json").json["releases"]
-    assert [each["requests"][0]["reason"] for each in shown] == ["Why 1.0", "Why 2.0"]
+    assert [record["requests"][0]["reason"] for record in shown] == ["Why 1.0", "Why 2.0"]
     assert people.link.calls.count("attachments") == 1
 
 
@@ -144,7 +144,7 @@ def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
         org.approve(org.ask(version=version, notes=notes.to_json()))
     clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
     monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
-    monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # as in a long list, each asks by itself
+    monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # Force a separate RPC per record.
     assert (len(listed(people, "bob")), calls.count("attachments")) == (6, 4)
 
 

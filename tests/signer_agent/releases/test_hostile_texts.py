@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member and the coordinator fill every free field with lies.  No screen passes one off as its own."""
+"""No screen presents malicious text from a signer or the coordinator as Quorumseal's own output."""
 
 import pytest
 
@@ -29,8 +29,8 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
         evidence=(Evidence(name=NAME, attachment=text.digest),),
     )
     asked = people.force(notes=notes.to_json(), artifacts=(subject(NAME),))
-    said = DecisionNotes(reason=text.digest, findings=findings.digest)
-    people.org.approve(asked, "bob", notes=said.to_json())
+    decision_notes = DecisionNotes(reason=text.digest, findings=findings.digest)
+    people.org.approve(asked, "bob", notes=decision_notes.to_json())
     people.build(b"other", f"other/{NAME}")
 
     commands = {
@@ -43,7 +43,7 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
         "reject widget@1.0 --reason No --yes": 0,
     }
     answers = [people.run("alice", line, ends=ends) for line, ends in commands.items()]
-    answers += [people.run("alice", f"audit query {each}") for each in ("releases", "approvals")]
+    answers += [people.run("alice", f"audit query {query}") for query in ("releases", "approvals")]
     lines = [line for result in answers for line in (result.out + result.err).split("\n")]
     assert all(line.isprintable() for line in lines)
     forged = [line.strip() for line in lines if "FORGED" in line]

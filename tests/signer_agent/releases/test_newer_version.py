@@ -8,7 +8,7 @@ import pytest
 from quorumseal.kernel.statements import Rejection
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import RequestNotes
-from signer_agent.review.inspection import gather_sample
+from signer_agent.review.inspection import build_inspection_input
 from signer_agent.review.local_artifacts import LocalArtifacts
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, approval
@@ -45,7 +45,7 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
     people.force()
     assert "cannot read the policy's settings" in people.run("carol", "list").text
     assert "This version cannot read them" in people.run("carol", "policy show").text
-    assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
+    assert "The review is incomplete" in people.run("carol", "review widget@1.0").text
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
     assert people.cases()[-1].ending is EndReason.REJECTED
 
@@ -61,7 +61,7 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
 
 def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approved(people: CliOrg) -> None:
     people.force(notes=RequestNotes(deadline=people.org.now + DAY).to_json() | {"future_field": 1})
-    assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
+    assert "The review is incomplete" in people.run("carol", "review widget@1.0").text
     assert people.refused("carol", "approve widget@1.0 --yes").code == "statement.unreadable"
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
 
@@ -90,7 +90,9 @@ def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     org.force("commit", None, unreadable)
     org.look()
     request = org.ask()
-    inputs = gather_sample(people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path))
+    inputs = build_inspection_input(
+        people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path)
+    )
     assert inputs.baseline is not None
     assert inputs.baseline.version == "0.9"
 

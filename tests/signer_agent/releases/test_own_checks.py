@@ -31,7 +31,7 @@ def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_
 def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg) -> None:
     people.org.ask()
     answer = people.refused("alice", f"{APPROVE} --yes --role engineering --role security", ends=2)
-    assert "You cannot approve this for security" in answer.text
+    assert "You cannot approve this request for the security role" in answer.text
 
 
 def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: CliOrg) -> None:
@@ -66,7 +66,7 @@ def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(peopl
 def test_a_revocation_has_no_diff(people: CliOrg) -> None:
     people.org.release()
     people.org.ask(action="revoke")
-    assert "has no change to read" in people.refused("alice", "review widget@1.0 --diff", ends=2).text
+    assert "has no diff" in people.refused("alice", "review widget@1.0 --diff", ends=2).text
 
 
 def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
@@ -87,7 +87,7 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
 def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: CliOrg, name: str) -> None:
     people.build(b"report", f"reports/{name}")
     answer = people.refused("rita", f"request widget@1.0 {ARTIFACT} --evidence reports --yes", ends=2)
-    assert "has a name that other systems cannot use" in answer.text
+    assert "is not valid on all operating systems" in answer.text
 
 
 def test_a_review_without_a_temporary_directory_says_what_to_do(
@@ -95,4 +95,4 @@ def test_a_review_without_a_temporary_directory_says_what_to_do(
 ) -> None:
     people.org.ask()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
-    assert "name another in TMPDIR" in people.refused("alice", f"{APPROVE} --yes", ends=2).text
+    assert "change TMPDIR" in people.refused("alice", f"{APPROVE} --yes", ends=2).text

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After a theft, one command asks again and one approves; what has a warning needs a look of its own."""
+"""After a key theft, releases are reapproved in bulk, except that releases with warnings are skipped."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def revoke_dan(org: InMemoryOrg, good_until: str) -> None:
 
 @pytest.fixture
 def robbed(people: CliOrg) -> CliOrg:
-    """dan's key approved 1.0 before the theft, and 2.0, 3.0 and the revoked 5.0 after it; 4.0 did without."""
+    """dan's key approved 1.0 before the theft, and 2.0, 3.0, and the revoked 5.0 after it, but not 4.0."""
     org = people.org
     org.release(by="alice dan")
     head = org.state.witness_state.head
@@ -68,11 +68,11 @@ def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed
     robbed.org.ask(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
     robbed.run("bob", "approve --reapprove archive", lambda: (robbed.org.ask(version="3.0"), "yes")[1])
-    assert [robbed.signers(each) for each in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
+    assert [robbed.signers(version) for version in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
 
 
 @pytest.mark.policy(
-    rules=tuple(rule(each, QUORUM, ASKERS, requester_counts=True) for each in ("release", "revoke"))
+    rules=tuple(rule(action, QUORUM, ASKERS, requester_counts=True) for action in ("release", "revoke"))
 )
 def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: CliOrg) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
@@ -89,9 +89,9 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     head = org.state.witness_state.head
     org.release(by="alice dan", lifts=lifts)
     revoke_dan(org, head)
-    assert "It lifts a revocation" in people.run("rita", "request --reapprove --yes").text
+    assert "This request lifts a revocation" in people.run("rita", "request --reapprove --yes").text
     assert people.cases()[-1].request.lifts == lifts
-    assert "It has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text
+    assert "This release has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text
 
 
 def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: CliOrg) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a requester types becomes one request, however often they type it."""
+"""A request command creates exactly one request, even if the requester runs it several times."""
 
 from datetime import UTC, datetime, timedelta
 
@@ -25,7 +25,10 @@ COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_cou
 
 @COUNTS
 def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: CliOrg) -> None:
-    assert "Ask, and approve it for engineering?" in people.run("alice", START, "yes").out
+    assert (
+        "Request this release and approve it for the engineering role?"
+        in people.run("alice", START, "yes").out
+    )
     people.run("alice", f"request widget@2.0 {ARTIFACT} --no-approve --yes")
     assert (people.signers(), people.signers("2.0")) == (["alice"], [])
 
@@ -109,8 +112,11 @@ def test_a_directory_names_its_files_by_their_paths_and_a_machine_names_a_person
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
     people.run("ci", "request widget@1.0 dist --for rita --yes")
-    assert people.cases()[0].request.artifacts == (subject("linux/tool", b"1"), subject("macos/tool", b"2"))
-    assert "says that it asks for rita" in people.run("alice", "approve widget@1.0 dist --yes").text
+    assert people.cases()[0].request.artifacts == (
+        subject("linux/tool", b"1"),
+        subject("macos/tool", b"2"),
+    )
+    assert "claims to act on behalf of rita" in people.run("alice", "approve widget@1.0 dist --yes").text
     assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
     people.run("rita", "cancel widget@1.0 --yes")
     assert people.cases()[0].ending is EndReason.CANCELLED
@@ -133,7 +139,7 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
     (people.directory / ARTIFACT).unlink()
     line = f"{verb} widget@1.0 --reason Bad --yes"
     assert "--accept-warnings shared-files" in people.refused("alice", f"{line} --all-files").text
-    assert "stays good as part of widget 2.0" in people.run("alice", line).text
+    assert "shared with widget 2.0 and will remain valid" in people.run("alice", line).text
     people.run("carol", "approve widget@1.0 --yes")
     people.run("rita", "wait widget@1.0", ends=4)
     people.run("rita", "wait widget@2.0", ends=0)
@@ -145,7 +151,7 @@ def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(peo
     assert people.refused("rita", f"request widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
     people.run("rita", f"request widget@1.1 {ARTIFACT} --lift --yes")
     answer = people.refused("alice", "approve widget@1.1 --yes")
-    assert "lifts the revocation of widget 1.0, for the very bytes that were stopped" in answer.text
+    assert "lifts the revocation of widget 1.0, and contains some of the same files" in answer.text
 
 
 def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
@@ -205,4 +211,4 @@ def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(p
     people.org.release()
     people.org.ask(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")
-    assert "Take widget@1.0.signatures off" in people.run("carol", "approve widget@1.0 --yes").text
+    assert "Remove widget@1.0.signatures from" in people.run("carol", "approve widget@1.0 --yes").text

@@ -259,7 +259,7 @@ def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
     approved.run("rita", "request --reapprove --yes")
     approved.org.release("2.0")
     assert (
-        "new warnings since your approval: lower-version"
+        "new warnings since you approved it: lower-version"
         in approved.refused("alice", "approve --reapprove --yes").text
     )
 
@@ -297,7 +297,7 @@ def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(
     people.org.ask("dan", "break-glass", "2.0")
     people.org.change()
     answer = people.refused("dan", "request --reapprove --yes")
-    assert "Another key of yours signed the original request" in answer.text
+    assert "You signed the original request with another key" in answer.text
     assert "widget 2.0 cannot be resumed" in answer.text
 
 

@@ -41,7 +41,7 @@ def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFact
     _, look = watching(laptops.open("rita"))
     look()
     asked = laptops.org.ask("alice", "break-glass")
-    assert "The break-glass of widget 1.0" in look()
+    assert "The break-glass release of widget 1.0" in look()
     laptops.org.reject(asked, "carol")
     laptops.org.force("note", None, laptops.org.draft(version="never-asked"))
     laptops.org.change()
