@@ -1,2 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator collects statements, logs them, and publishes bundles.  It has no key that approves."""
+"""The coordinator: the server that collects signed statements, logs them, and publishes bundles.
+
+Signers' agents send release requests, approvals, and other signed statements to the coordinator. It checks
+them against the policy, appends them to a transparency log, and publishes a bundle when a release has its
+approvals and witnesses have cosigned the log. The coordinator holds no key that can approve a release. Its
+log key signs only checkpoints and status files, and agents replay the log with the same rules to check its
+work.
+
+A request enters through ``grpc_api``, which authenticates the caller with the help of ``membership``.
+Everything that changes the log goes through the single thread in ``writer``, whose docstring is the best
+place to start reading. The writer uses ``log`` for the Merkle tree and for rollback detection, and
+``storage`` for the database. ``publication`` follows the writer and produces bundles and the status file.
+
+``server`` assembles these parts into a running process, ``process`` has utilities such as the clock and
+logging, and ``operator`` implements the commands that the server's operator runs.
+"""

@@ -1,6 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The calls of ``protos/``, and who may make them.
+"""The gRPC API that agents call, as defined in ``protos/``.
 
-``api_server`` listens.  ``calls`` admits a call once ``callers`` knows whose it is, and gives it one of its
-caller's ``turns``.  ``answers`` has a method for each call; ``statements``, ``pages`` and ``records`` help.
+``api_server`` listens on a TLS port and runs one asyncio event loop for all callers. Every RPC first passes
+through ``dispatch``, which identifies the caller with ``authentication`` and applies the per-caller limits in
+``caller_limits``. The request body is read only after that, so an unauthenticated client cannot make the
+server parse or buffer large messages.
+
+``servicer`` has one method for each RPC. It relies on ``statements`` to accept signed statements, on
+``log_paging`` to serve the log with long polling, and on ``records`` to summarize releases. Blocking work
+runs in a thread pool or in the writer thread, and its CPU time is charged to the caller.
 """

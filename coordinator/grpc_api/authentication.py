@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who calls.  Cheap checks come first, since a stranger can send many calls."""
+"""Authenticates callers. Cheap checks run first, because anyone can flood the server with RPCs."""
 
 import asyncio
 import re
@@ -19,15 +19,15 @@ from quorumseal.wire.auth_tokens import CALL_HEADER, VERSION_HEADER, AuthToken
 
 _OPEN_TO_INVITATIONS: Final = ("GetInvitation", "Enroll")
 _OPEN_TO_BLOCKED_ROOT_MEMBERS: Final = ("ReadLog", "GetProposals", "PutProposal")
-"""The calls needed to sign a policy. Without them, two members could lock out the whole root."""
+"""The RPCs needed to sign a policy. If blocks applied to them, two members could lock out administrators."""
 MIN_MAJOR_VERSION: Final = 1
-"""Of callers.  docs/compatibility.md says when it may rise."""
+"""The oldest supported major version of clients. docs/compatibility.md says when it can be increased."""
 MAX_ERRORS_PER_SECOND: Final = 64
-"""For the strangers of one network; later ones wait longer."""
+"""The rate at which unauthenticated RPCs from one network get their errors. Additional RPCs wait longer."""
 
 
 class Authenticator:
-    """Knows a caller by the key that signed its token."""
+    """Identifies a caller by the key that signed the token in the RPC's metadata."""
 
     def __init__(
         self, writer: Writer, membership: Membership, find_admission: Callable[[], JobAdmission | None]
@@ -39,7 +39,7 @@ class Authenticator:
         self._writer.require_serving()
 
     def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
-        """Return a caller who may make this call now."""
+        """Authenticate and authorize an RPC, and return its caller. Raise ``QuorumsealError`` on failure."""
         token = AuthToken.read([str(value) for name, value in metadata if name == CALL_HEADER])
         caller = self._membership.find_caller(token.key)
         if caller is None:
@@ -57,7 +57,7 @@ class Authenticator:
         return caller
 
     async def identify_job(self, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
-        """A job has no key.  An add-on knows it by its forge's token."""
+        """Authenticate a CI job, which has no key. An add-on verifies the token from its CI provider."""
         admit, head = self._find_admission(), self._writer.head
         if admit is None or head is None:
             raise QuorumsealError("job.closed")
@@ -67,19 +67,19 @@ class Authenticator:
         return Caller(name=job.person, key=job.key, account=f"job of {job.person}", start_for_job=job.start)
 
     def check_still_known(self, caller: Caller) -> None:
-        """Refuse somebody who was removed or blocked while their call waited."""
-        present = self._membership.find_caller(caller.key.raw)
-        require(present is not None and (caller.is_blocked or not present.is_blocked), "caller.unknown")
+        """Raise an error if the caller was removed or blocked while its RPC was in progress."""
+        current = self._membership.find_caller(caller.key.raw)
+        require(current is not None and (caller.is_blocked or not current.is_blocked), "caller.unknown")
 
 
 def _check_version(metadata: Iterable[tuple[str, str | bytes]]) -> None:
-    """Whoever names no version counts as the first.  It is the caller's word, and guards nothing."""
+    """Reject clients that are too old. The version defaults to 1, and is not a security check."""
     major = re.match(r"[0-9]{1,4}", str(dict(metadata).get(VERSION_HEADER)))
     require((int(major[0]) if major else 1) >= MIN_MAJOR_VERSION, "caller.version")
 
 
 class AuthFailureThrottle:
-    """Delays the errors of strangers, the longer the more of them come from one network."""
+    """Delays errors for unauthenticated callers in proportion to the number waiting from the same network."""
 
     def __init__(self, min_seconds: float) -> None:
         self._min_seconds = min_seconds
@@ -97,7 +97,7 @@ class AuthFailureThrottle:
 
 
 def network_of(peer: str) -> str:
-    """Return the caller's IPv4 address, or its IPv6 network: one customer has a /64."""
+    """Return a gRPC peer's IPv4 address or IPv6 /64 network, because one client can control a whole /64."""
     host = unquote(peer.partition(":")[2]).rpartition(":")[0].strip("[]").partition("%")[0]
     try:
         address = ip_address(host)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pages of the log for agents.  One that waits for news costs a future, and no thread."""
+"""Serves log pages to agents with long polling. A waiting agent needs only a future, not a thread."""
 
 import asyncio
 from contextlib import suppress
@@ -15,7 +15,7 @@ _WATCH_SECONDS: Final = 0.5
 
 
 class LogPager:
-    """Used in the server's event loop."""
+    """Returns log pages, and wakes waiting RPCs when the log grows. Use it only in the event loop."""
 
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
@@ -27,7 +27,7 @@ class LogPager:
         loop = asyncio.get_running_loop()
 
         def on_head(_: object) -> None:
-            with suppress(RuntimeError):  # the loop has ended
+            with suppress(RuntimeError):  # The event loop has already been closed.
                 loop.call_soon_threadsafe(self._wake)
 
         self._writer.watch(on_head)
@@ -35,14 +35,15 @@ class LogPager:
 
     def close(self) -> None:
         self._is_closed = True
-        self._send_away()
+        self._end_long_polls()
 
     async def read(
         self, slot: ConcurrencySlot, origin: str | None, start: int, wait_seconds: float
     ) -> LogPage:
+        """Return the page at ``start``. If the caller is up to date, wait for new entries first."""
         reader = self._writer.reader
         page = reader.find_page(origin, start)
-        # A caller who is ahead, or in another log, learns that at once.
+        # A caller that is ahead of the log, or is reading a different log, gets an immediate response.
         has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
         if has_all and wait_seconds:
             await slot.pause(partial(self._wait, 0 if self._is_closed else wait_seconds))
@@ -56,7 +57,7 @@ class LogPager:
     async def wait_while_serving(
         self, slot: ConcurrencySlot, answer: asyncio.Future[bytes], seconds: float
     ) -> None:
-        """Wait for something else than the log, and be sent to the next address like its readers."""
+        """Wait up to ``seconds`` for ``answer``. Raise an error if this coordinator stops being active."""
         end = asyncio.get_running_loop().create_future()
 
         async def wait() -> None:
@@ -71,27 +72,27 @@ class LogPager:
         require(not self._is_closed, "coordinator.closing")
         self._writer.require_serving()
 
-    def _send_away(self) -> None:
+    def _end_long_polls(self) -> None:
         self._wake()
         waiting, self._waiting_for_others = self._waiting_for_others, set()
         for end in waiting:
             end.set_result(None)
 
     async def _wait(self, seconds: float) -> None:
-        news = asyncio.get_running_loop().create_future()
-        self._waiting.add(news)
+        wakeup = asyncio.get_running_loop().create_future()
+        self._waiting.add(wakeup)
         try:
-            await asyncio.wait([news], timeout=seconds)
+            await asyncio.wait([wakeup], timeout=seconds)
         finally:
-            self._waiting.discard(news)
+            self._waiting.discard(wakeup)
 
     def _wake(self) -> None:
         waiting, self._waiting = self._waiting, set()
-        for news in waiting:
-            news.set_result(None)
+        for wakeup in waiting:
+            wakeup.set_result(None)
 
     def _watch_serving(self) -> None:
-        """Send those who wait to the next address once this coordinator stands by."""
+        """End all long polls when this coordinator becomes a standby, so that callers try another server."""
         if not self._writer.is_serving:
-            self._send_away()
+            self._end_long_polls()
         asyncio.get_running_loop().call_later(_WATCH_SECONDS, self._watch_serving)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One method for each call.  Its caller is admitted, and its message is hostile."""
+"""Implements each RPC. The caller is already authenticated, but the request is still untrusted input."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -43,13 +43,13 @@ MAX_STATEMENT_BYTES: Final = MIB
 MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
 _MAX_NOTE_BYTES: Final = 4096
 _COSIGN_COST: Final = 1e-3
-"""Processor seconds in the writer, roughly."""
+"""The estimated CPU seconds that the writer needs for one cosignature."""
 _MAX_BATCH_BYTES: Final = MIB
-"""Of several attachments in one answer."""
+"""The size limit for a response that contains several attachments."""
 
 
 class CoordinatorServicer:
-    """What the coordinator does for its callers."""
+    """The RPC implementations. ``by_call`` maps each RPC name to its handler."""
 
     def __init__(
         self,
@@ -87,7 +87,7 @@ class CoordinatorServicer:
         request: wire.StartRequest | wire.DecideRequest | wire.DeclareRequest,
         slot: ConcurrencySlot,
     ) -> Message:
-        """A statement says itself what it is and whose.  So anybody may bring an air-gapped colleague's."""
+        """Accept a signed statement from any member, so that members can submit for air-gapped signers."""
         require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
         envelope = read_envelope(request.statement)
         sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
@@ -97,7 +97,7 @@ class CoordinatorServicer:
         return done
 
     async def _start_for_job(self, request: wire.StartForJobRequest, slot: ConcurrencySlot) -> Message:
-        assert slot.caller.start_for_job is not None  # noqa: S101 - no other caller is admitted
+        assert slot.caller.start_for_job is not None  # noqa: S101 - only CI jobs are admitted to this RPC
         await slot.in_thread(partial(slot.caller.start_for_job, request))
         return wire.StartForJobResponse()
 
@@ -125,7 +125,7 @@ class CoordinatorServicer:
         require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
         origin = request.origin or None
         if slot.caller.witness is not None:
-            self._writer.hear(slot.caller.witness, origin, request.start)
+            self._writer.record_witness_position(slot.caller.witness, origin, request.start)
         page = await self.pages.read(slot, origin, request.start, request.wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,
@@ -153,7 +153,7 @@ class CoordinatorServicer:
     async def _put_proposal(self, request: wire.PutProposalRequest, slot: ConcurrencySlot) -> Message:
         sent = await slot.in_thread(partial(read_object, request.proposal, Proposal))
         await slot.in_writer(self._writer, partial(self._membership.take_proposal, sent, slot.caller))
-        with suppress(QuorumsealError):  # it is kept, and adopted once the writer can
+        with suppress(QuorumsealError):  # The proposal is stored, so adoption is retried in the background.
             await slot.in_writer(self._writer, self._membership.adopt)
         return wire.PutProposalResponse()
 
@@ -172,7 +172,7 @@ class CoordinatorServicer:
     async def _get_invitation(self, _: wire.GetInvitationRequest, slot: ConcurrencySlot) -> Message:
         await slot.in_thread(self._membership.refresh)
         members = self._membership.roll
-        invitation = members.papers.vouchers.get(slot.caller.key.id)
+        invitation = members.snapshot.credentials.get(slot.caller.key.id)
         if invitation is None:
             raise QuorumsealError("invitation.unknown")
         check_usable(invitation, members, at=self._writer.clock.now())
@@ -194,7 +194,7 @@ class CoordinatorServicer:
         if isinstance(answer, bytes):
             return wire.CallAddOnResponse(message=answer)
         del call
-        request.ClearField("message")  # a call that waits has no turn, and must hold no memory
+        request.ClearField("message")  # A waiting RPC releases its slot, so it must free this memory.
         coming = asyncio.wrap_future(answer)
         try:
             await self.pages.wait_while_serving(slot, coming, request.wait_seconds)
@@ -221,7 +221,7 @@ class CoordinatorServicer:
 def _read_attachments(
     transaction: Transaction, request: wire.GetAttachmentRequest
 ) -> wire.GetAttachmentResponse:
-    """Read one after the other: each may be large."""
+    """Read attachments one at a time, because each can be large. List those that do not fit as deferred."""
     answer, size = wire.GetAttachmentResponse(), 0
     for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
         if size > _MAX_BATCH_BYTES:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A statement arrives with all the attachments that it names, and with no others.  So none is an orphan."""
+"""Accepts a signed statement together with exactly the attachments that it references.
+
+Because attachments cannot be uploaded separately, the database never contains orphaned attachments.
+"""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -14,38 +17,39 @@ from quorumseal.rules.attachments import Attachment, check_attachments
 from quorumseal.rules.notes import KeyBlock, Unreadable, attachments_of, statement_notes
 
 MAX_ATTACHMENTS: Final = 64
-_ALWAYS_TAKEN_BYTES: Final = 64 << 10
-"""So that no quota stops a veto with its reason."""
+_QUOTA_EXEMPT_BYTES: Final = 64 << 10
+"""Attachments up to this total size are exempt from the quota, so that the quota cannot prevent a veto."""
 _QUOTA: Final = "attached"
 
 
 def take_statement(
     envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
 ) -> None:
-    """Log a statement.  The writer takes it back if its attachments are refused."""
+    """Log a statement and store its attachments. If the attachments are rejected, nothing is logged."""
     state_machine = batch.step
     before = state_machine.state
     require(before is not None, "coordinator.not_founded")
     statement = state_machine.submit(envelope)
     if state_machine.state is before:
-        return  # it stood there already, and what was erased since stays erased
+        return  # The statement is a duplicate. Do not restore attachments that were erased since then.
     check_attachments(statement, [*attachments.values()])
-    # Only a rejection or a block gets here with unreadable notes, whose digests may not all be attachments.
+    # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
+    # refer to attachments.
     if not isinstance(statement_notes(statement), Unreadable):
         require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
     size = sum(len(attachment.data) for attachment in attachments.values())
     _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
-    for each in attachments.values():
-        batch.transaction.put_attachment(each)
+    for attachment in attachments.values():
+        batch.transaction.put_attachment(attachment)
     if isinstance(statement, KeyBlock):
         tend(batch)
 
 
 def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:
-    if size <= _ALWAYS_TAKEN_BYTES:
+    if size <= _QUOTA_EXEMPT_BYTES:
         return
     today = at.date().isoformat().encode()
-    day, _, counted = (transaction.find_paper(_QUOTA, signer) or b"").partition(b" ")
+    day, _, counted = (transaction.kv_get(_QUOTA, signer) or b"").partition(b" ")
     used = size + (int(counted) if day == today else 0)
     require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
     transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))

@@ -1,7 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The log as it is stored: where it ends, how it is read, and how it comes back after a loss.
+"""The transparency log as it is stored in the database: reading it, extending it, and recovering it.
 
-``head`` loads and moves its end, ``tree`` makes proofs, and ``reader`` serves pages.  ``high_water_mark`` and
-``rewind_detector`` see to it that a database which was set back never signs a second history.  ``backup``
-copies and restores a database; ``recovery`` fills one from an agent's replica; ``upgrade`` migrates one.
+``head`` loads and advances the log head, which is the latest state together with its signed checkpoint.
+``tree`` stores the Merkle tree and builds inclusion proofs from it, and ``reader`` serves entries to agents
+in pages. An organization can replace its log with a new log, for example after a loss. The entries of all of
+its logs share one table, and each log records the position of its first entry.
+
+A database that was restored from an old backup must never be extended, because the coordinator would sign a
+second history. ``rollback_detector`` prevents that, with the help of the file in ``high_water_mark``.
+
+The remaining modules serve the operator. ``backup`` copies and restores a database, ``recovery`` imports
+missing entries from an agent's log export, and ``upgrade`` migrates an older database.
 """

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies a database as it is at one moment, and restores it: whole, or not at all.
+"""Creates consistent database backups, and restores them atomically.
 
-A backup is an SQLite file, even of a PostgreSQL database.  So it also takes a log from one kind to the other.
+A backup is always an SQLite file, even for a PostgreSQL database. A backup and a restore can therefore also
+migrate a coordinator between SQLite and PostgreSQL.
 """
 
 import os
@@ -16,7 +17,7 @@ from typing import Final
 from coordinator.log.head import LogHead, load_head
 from coordinator.storage.database_copy import copy_database
 from coordinator.storage.engines import Engines, file_of
-from coordinator.storage.files import open_own_file, sync_to_disk
+from coordinator.storage.files import open_private_file, sync_to_disk
 from coordinator.storage.location import forget_location
 from coordinator.storage.migrations import migrate
 from coordinator.storage.sqlite import lock_file
@@ -29,6 +30,7 @@ _SQLITE_HEADER: Final = b"SQLite format 3\0"
 
 
 def is_backup(file: Path) -> bool:
+    """Return whether the file starts with the SQLite header. The contents are not validated."""
     with suppress(OSError):
         if file.is_file():
             with file.open("rb") as stream:
@@ -37,9 +39,9 @@ def is_backup(file: Path) -> bool:
 
 
 def write_backup(database: str, file: Path, organisation: str, *, replace: bool = False) -> LogHead | None:
-    """Copy a database into a new file, also while a coordinator writes; return the head of its log."""
+    """Write a validated backup to a file, and return its log head. The coordinator can keep running."""
     if file.exists() and not replace:
-        raise _unusable(f"there is something at {file} already", "Name a file that is not there.")
+        raise _unusable(f"{file} already exists", "Specify a file name that is not in use.")
     is_older = read_version(database, organisation) < VERSION
     with closing(Engines(database)) as engines, _draft(file) as draft:
         if engines.file is None:
@@ -47,7 +49,8 @@ def write_backup(database: str, file: Path, organisation: str, *, replace: bool 
                 copy_database(engines, copy)
         else:
             _copy_file(engines.file, draft, "mode=rw")
-        if is_older:  # it stays so, for the older program; what is examined is an upgraded copy of it
+        # The backup keeps its old schema so that the older program can use it. Validate an upgraded copy.
+        if is_older:
             with _draft(file) as trial:
                 _copy_file(draft, trial, "mode=rw")
                 _, head = _examine(trial, organisation, name=file)
@@ -55,20 +58,24 @@ def write_backup(database: str, file: Path, organisation: str, *, replace: bool 
         else:
             _, head = _examine(draft, organisation, name=file)
         sync_to_disk(draft)
-        (os.replace if replace else os.link)(draft, file)  # a link replaces nothing
+        (os.replace if replace else os.link)(draft, file)  # Unlike a rename, a link never overwrites a file.
         return head
 
 
 def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHead | None, str | None]:
-    """Replace a database with a backup; return the head of its log, and where the former database is."""
-    _spare_other_organization(database, organisation)
+    """Replace a database with a backup.
+
+    Returns:
+        The restored log head, and a description of where the previous data was moved, if there was any.
+    """
+    _check_replaceable(database, organisation)
     if target := file_of(database):
         with _draft(target) as draft:
             lock = lock_file(target)
             try:
                 _, head = _read_backup(file, draft, organisation)
                 sync_to_disk(draft)
-                former = _put_aside(target)
+                former = _move_aside(target)
                 draft.replace(target)
             finally:
                 os.close(lock)
@@ -81,7 +88,11 @@ def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHea
 
 
 def abandon_database(database: str) -> None:
-    """Let a standby that still names it wait for the witnesses, who will know more.  It may be lost."""
+    """Mark a PostgreSQL database that is no longer used as moved. Do nothing if it is unreachable.
+
+    A standby that is still configured with this database then waits for the witnesses, who will have seen
+    newer entries, instead of writing a second history.
+    """
     if file_of(database) is None:
         with (
             suppress(UserFacingError),
@@ -92,13 +103,13 @@ def abandon_database(database: str) -> None:
 
 
 def examine_backup(file: Path, organisation: str | None) -> tuple[str, LogHead | None]:
-    """Return whose backup this is, and the head of its log.  The file itself is not touched."""
+    """Validate a backup without modifying it, and return its organization's name and its log head."""
     with _temporary_file() as copy:
         return _read_backup(file, copy, organisation)
 
 
-def _spare_other_organization(database: str, organisation: str) -> None:
-    """A damaged database is what a restore replaces; somebody else's is not."""
+def _check_replaceable(database: str, organisation: str) -> None:
+    """Refuse to overwrite a database of another organization or format. A damaged database is accepted."""
     file = file_of(database)
     try:
         if file is None or file.exists():
@@ -111,34 +122,34 @@ def _spare_other_organization(database: str, organisation: str) -> None:
 
 def _read_backup(file: Path, draft: Path, organisation: str | None) -> tuple[str, LogHead | None]:
     if not is_backup(file):
-        raise _unusable(f"{file} is not a backup", "Check the name.")
-    # Immutable: SQLite looks for no journal beside the backup, and makes none.
+        raise _unusable(f"{file} is not a backup", "Check the file name.")
+    # With immutable=1, SQLite neither reads nor creates a journal file next to the backup.
     _copy_file(file, draft, "mode=ro&immutable=1")
     return _examine(draft, organisation, name=file)
 
 
-def _copy_file(file: Path, draft: Path, how: str) -> None:
+def _copy_file(file: Path, draft: Path, uri_options: str) -> None:
     try:
         with (
-            closing(sqlite3.connect(f"{file.resolve().as_uri()}?{how}", uri=True)) as original,
+            closing(sqlite3.connect(f"{file.resolve().as_uri()}?{uri_options}", uri=True)) as original,
             closing(sqlite3.connect(draft)) as copy,
         ):
             original.backup(copy)
     except sqlite3.OperationalError as error:
-        raise _unusable(f"{file} cannot be copied: {error}", f"See that {draft.parent} has room.") from None
+        raise _unusable(f"cannot copy {file}: {error}", f"Check the free space in {draft.parent}.") from None
     except sqlite3.DatabaseError as error:
         raise _damaged(file, str(error)) from None
 
 
 def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, LogHead | None]:
-    """Refuse a copy that the organization could not go on with; upgrade it, and mark it as a copy."""
+    """Check the integrity of a temporary copy, upgrade its schema if needed, and mark it as a copy."""
     try:
         with closing(sqlite3.connect(draft)) as copy:
-            (said,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
+            (message,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
     except sqlite3.DatabaseError as error:
-        said = str(error)
-    if said != "ok":
-        raise _damaged(name, said)
+        message = str(error)
+    if message != "ok":
+        raise _damaged(name, message)
     if read_version(str(draft), organisation) < VERSION:
         with closing(Engines(str(draft))) as engines, engines.writing() as connection:
             migrate(connection)
@@ -152,17 +163,17 @@ def _mark_as_copy(draft: Path) -> None:
     with closing(Engines(str(draft))) as engines, engines.writing() as connection:
         forget_location(connection)
     with closing(sqlite3.connect(draft)) as copy:
-        copy.execute("PRAGMA journal_mode = DELETE")  # no journal beside the file
+        copy.execute("PRAGMA journal_mode = DELETE")  # This leaves a single file, with no write-ahead log.
 
 
-def _put_aside(target: Path) -> str | None:
-    """Move a database away with its journal, which SQLite would otherwise apply to the next one."""
+def _move_aside(target: Path) -> str | None:
+    """Rename a database and its journal files. SQLite would apply a leftover journal to the new database."""
     names = (f"{target}.before-{number}" for number in count(1))
-    aside, was_there = next(name for name in names if not Path(name).exists()), target.exists()
+    new_path, existed = next(name for name in names if not Path(name).exists()), target.exists()
     for suffix in (*_SIDE_FILE_SUFFIXES, ""):
         with suppress(FileNotFoundError):
-            Path(f"{target}{suffix}").rename(f"{aside}{suffix}")
-    return aside if was_there else None
+            Path(f"{target}{suffix}").rename(f"{new_path}{suffix}")
+    return new_path if existed else None
 
 
 @contextmanager
@@ -173,11 +184,11 @@ def _temporary_file() -> Iterator[Path]:
 
 @contextmanager
 def _draft(file: Path) -> Iterator[Path]:
-    """Give an empty file beside another, to take its name if all goes well."""
+    """Yield an empty temporary file in the same directory as ``file``, so that it can be renamed to it."""
     draft = file.with_name(f".{file.name}.{os.urandom(8).hex()}.draft")
     try:
         try:
-            os.close(open_own_file(draft))
+            os.close(open_private_file(draft))
             yield draft
             sync_to_disk(file.parent)
         finally:
@@ -185,12 +196,12 @@ def _draft(file: Path) -> Iterator[Path]:
                 Path(f"{draft}{suffix}").unlink(missing_ok=True)
     except (OSError, sqlite3.OperationalError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        next_step = "See that the directory exists, has room, and may be written in."
-        raise _unusable(f"nothing can be written to {file.parent}: {reason}", next_step) from None
+        next_step = "Check that the directory exists, has free space, and is writable."
+        raise _unusable(f"cannot write to {file.parent}: {reason}", next_step) from None
 
 
-def _damaged(file: Path, said: str) -> UserFacingError:
-    return _unusable(f"{file} is damaged: {said.splitlines()[-1]}", "Name another backup.")
+def _damaged(file: Path, message: str) -> UserFacingError:
+    return _unusable(f"{file} is damaged: {message.splitlines()[-1]}", "Use a different backup.")
 
 
 def _unusable(reason: str, next_step: str) -> UserFacingError:

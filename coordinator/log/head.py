@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The end of the log: loaded from the database, and moved in it."""
+"""Loads and advances the log head: the latest log state together with its signed checkpoint."""
 
 from coordinator.log.tree import grow_tree, read_frontier
 from coordinator.storage.tables import incomplete
@@ -15,16 +15,17 @@ from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
 
 
 class LogHead(Frozen):
-    """The end of the log, as it is stored."""
+    """The latest stored state of the log, with the checkpoint that covers all of its entries."""
 
     state: LogState
     checkpoint: bytes
-    """Signed by the log's key."""
+    """The checkpoint, as a note signed with the log key."""
     finished: tuple[StoredLog, ...] = ()
-    """The organization's earlier logs, the oldest first."""
+    """The organization's earlier logs, oldest first."""
 
     @property
     def log(self) -> StoredLog:
+        """The origin, position, size, and checkpoint of the current log."""
         state = self.state
         origin, size = state.policy.log.origin, state.witness_state.tree.size
         return StoredLog(origin=origin, first=state.first, size=size, checkpoint=self.checkpoint)
@@ -38,7 +39,11 @@ class LogHead(Frozen):
 
 
 def load_head(transaction: Transaction) -> LogHead | None:
-    """Return None before the founding; refuse a snapshot, tree and checkpoint that do not belong together."""
+    """Load the log head, or return None if the organization has not been created yet.
+
+    Raises:
+        UserFacingError: The stored snapshot, Merkle tree, and checkpoint are inconsistent.
+    """
     if not transaction.size:
         return None
     checkpoint, snapshot = transaction.read_head()
@@ -55,7 +60,10 @@ def load_head(transaction: Transaction) -> LogHead | None:
 
 
 def move_head(transaction: Transaction, head: LogHead | None, state: LogState, checkpoint: bytes) -> LogHead:
-    """Store the added entries up to a state.  They are all of one log: the head's, or the next one."""
+    """Store the buffered entries that lead to ``state``, and return the new head.
+
+    The entries must all belong to one log, which is either the current log or a new log that replaces it.
+    """
     tree, finished = Frontier(), () if head is None else head.finished
     if head is not None and head.state.first == state.first:
         tree = head.state.witness_state.tree
@@ -65,19 +73,20 @@ def move_head(transaction: Transaction, head: LogHead | None, state: LogState, c
     added = transaction.added[: state.size - transaction.size]
     grown, nodes = grow_tree(tree, (stored.entry.data for stored in added))
     if grown != state.witness_state.tree:
-        raise ValueError("the added entries are not those of the state")
+        raise ValueError("the added entries do not match the log state")
     transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
     return LogHead(state=state, checkpoint=checkpoint, finished=finished)
 
 
 def open_log_checkpoint(note: bytes, log: LogConfig) -> Checkpoint:
+    """Verify a checkpoint's origin and its signature by the log key, and return the checkpoint."""
     key = load_key(log.key)
     return open_checkpoint(note, log.origin, [] if key is None else [key])
 
 
 def has_checkpoint(transaction: Transaction, head: LogHead, checkpoint: Checkpoint) -> bool:
-    """Whether the present log had this tree."""
-    present = head.state.checkpoint
-    if checkpoint.origin != present.origin or checkpoint.size >= present.size:
-        return checkpoint == present
+    """Return whether the checkpoint matches the current log, either now or at an earlier size."""
+    current = head.state.checkpoint
+    if checkpoint.origin != current.origin or checkpoint.size >= current.size:
+        return checkpoint == current
     return read_frontier(transaction, head.state.first, checkpoint.size).root() == checkpoint.root

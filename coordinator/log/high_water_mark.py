@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The high-water mark: a file that knows how far the log has reached, even if the database was set back."""
+"""The high-water mark: a file outside the database that records the newest checkpoint to detect rollbacks."""
 
 import os
 from hashlib import sha256
@@ -7,31 +7,34 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.storage.errors import CannotWriteError
-from coordinator.storage.files import open_own_file
+from coordinator.storage.files import open_private_file
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.signed_note import Checkpoint
 
 _SLOT_BYTES: Final = 4096
-"""One block of a disk."""
+"""The size of each of the file's two slots, which is one disk block."""
 
 
 class HighWaterMark:
-    """The log's newest checkpoint.  Without a file it lasts as long as the process.
+    """The log's newest checkpoint, stored in a file or, if there is no file, only in memory.
 
-    Only the writer writes it, before it acknowledges anything under that checkpoint.  The mark helps only
-    if it is not set back together with the database: keep it on another disk, and in no backup.
+    The writer updates the mark before it acknowledges any entry that the checkpoint covers. The mark is
+    useful only if it is not rolled back together with the database, so keep it on a different disk and
+    exclude it from backups.
 
-    The file has room for two checkpoints, which are written in turn: if power fails, the one before is whole.
+    The file has two slots, which are written alternately. If a power failure interrupts a write, the previous
+    checkpoint is still intact in the other slot.
     """
 
     def __init__(self, file: Path | None) -> None:
         self.file = file
         self.reached: Checkpoint | None = None
         self._count = 0
-        """Of all writes, which says which slot is newer."""
+        """The sequence number of the last write, which identifies the newer slot."""
         self._is_written = True
 
     def load(self) -> None:
+        """Read the newest valid slot. A missing file is accepted, but a damaged file raises an error."""
         if self.file is None:
             return
         try:
@@ -41,19 +44,19 @@ class HighWaterMark:
             return
         except OSError as error:
             raise self._unusable(
-                f"cannot be read: {error.strerror}", "Let the coordinator read it."
+                f"cannot be read: {error.strerror}", "Give the coordinator's user permission to read it."
             ) from None
         if found := [*filter(None, map(_read_slot, slots))]:
             count, checkpoint = max(found, key=lambda slot: slot[0])
-            if count > self._count:  # else this process knows as much, or more than it could write
+            if count > self._count:  # Otherwise, the checkpoint in memory is at least as new.
                 self._count, self.reached = count, checkpoint
         elif any(slots):
             raise self._unusable(
-                "is damaged", "If you know that the database was not set back, move it away."
+                "is damaged", "If you are sure that the database was not rolled back, move this file away."
             )
 
     def raise_to(self, checkpoint: Checkpoint) -> None:
-        """Remember a checkpoint, durably.  After an error, call it again before anything else is written."""
+        """Record a checkpoint durably. After a failure, call this again before writing anything else."""
         if checkpoint == self.reached and self._is_written:
             return
         self.reached, self._is_written = checkpoint, False
@@ -63,15 +66,13 @@ class HighWaterMark:
 
     def _write(self, file: Path, slot: bytes) -> None:
         try:
-            with os.fdopen(open_own_file(file), "r+b") as stream:
+            with os.fdopen(open_private_file(file), "r+b") as stream:
                 stream.seek(self._count % 2 * _SLOT_BYTES)
                 stream.write(slot.ljust(_SLOT_BYTES, b"\0"))
                 stream.flush()
                 os.fsync(stream.fileno())
         except OSError as error:
-            next_step = (
-                "See that its directory exists and has room, and that the coordinator may write there."
-            )
+            next_step = "Check that its directory exists, has free space, and is writable by the coordinator."
             raise CannotWriteError(
                 str(error.strerror), next_step, what=f"the high-water mark {file}"
             ) from None

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Brings a log back from a transfer file: its lost end, or all of it.
+"""Recovers a whole log, or only its missing entries, from a log export that an agent made.
 
-Whoever made the transfer file is not trusted: each entry passes the rules, and each log ends in a checkpoint that
-its own key signed.  It is one transaction, so it may run beside a coordinator.
+The file is untrusted, because a member could try to insert forged history. Every entry is therefore checked
+against the rules, and every log must end with a checkpoint signed by its own log key. The import is a single
+transaction, so it can run while a coordinator is running.
 """
 
 from collections.abc import Callable, Iterable
@@ -10,7 +11,7 @@ from datetime import datetime
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head, move_head, open_log_checkpoint
-from coordinator.log.rollback_detector import find_rewind as find_rewind
+from coordinator.log.rollback_detector import find_rollback as find_rollback
 from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.location import forget_location, has_moved
 from coordinator.storage.storage import Storage
@@ -24,18 +25,18 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item
 from quorumseal.wire.transport import LogPage
 
-_ANOTHER_TRANSFER: Final = "Have a member make another: quorumseal fetch --log FILE"
+_ANOTHER_TRANSFER: Final = 'Ask a member to export the log again with "quorumseal fetch --log FILE".'
 _ENTRIES_PER_WRITE: Final = 200
-"""PostgreSQL ends a transaction that is silent for a few seconds."""
+"""Entries are written in chunks, because PostgreSQL ends a transaction that is idle for a few seconds."""
 
 
 def organization_in(items: Iterable[Item]) -> str:
-    """Return whose log a transfer file holds, by its own word."""
+    """Return the organization that a log export claims to belong to. The claim is not authenticated."""
     for item in items:
         if isinstance(item, LogPage) and item.entries and not item.start:
             entry = read_entry(item.entries[0])
             return start_log(entry, MemoryStore(), pinned=None, at=entry.at).root.organisation
-    raise _unusable("it does not hold a log from its beginning")
+    raise _unusable("it does not contain the beginning of a log")
 
 
 def import_log(
@@ -45,9 +46,11 @@ def import_log(
     at: datetime,
     check: Callable[[LogHead], None] = lambda _: None,
 ) -> LogHead:
-    """Add the entries and attachments that a database lacks; none if ``check`` refuses the result.
+    """Import the entries and attachments that are missing from the database, and return the new head.
 
-    A database that lacked some entries may lack more, so it waits for its witnesses afterward.
+    If ``check`` raises an error for the resulting head, nothing is imported. A database that was missing some
+    entries may be missing more, so after an import that adds entries, the coordinator waits for the
+    witnesses.
     """
     with storage.writing() as transaction:
         head, has_pages = load_head(transaction), False
@@ -56,13 +59,15 @@ def import_log(
             if isinstance(item, LogPage) and item.origin:
                 head, has_pages = _import_page(transaction, head, item, at), True
                 if head.state.root.organisation != storage.organisation:
-                    theirs = shell_quote(head.state.root.organisation)
-                    raise _unusable(f"it holds the log of {theirs}, not of {storage.organisation}")
+                    other_organization = shell_quote(head.state.root.organisation)
+                    raise _unusable(
+                        f"it contains the log of {other_organization}, not of {storage.organisation}"
+                    )
             elif isinstance(item, Attachment):
                 transaction.put_attachment(item)
-                transaction.write_papers_and_attachments()
+                transaction.flush()
         if head is None or not has_pages:
-            raise _unusable("it holds no log")
+            raise _unusable("it does not contain a log")
         _check_signed(head)
         check(head)
         if transaction.size > size_before and not has_moved(transaction.connection):
@@ -73,13 +78,13 @@ def import_log(
 def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, at: datetime) -> LogHead:
     log = None if head is None else head.find_log(page.origin)
     if not 0 <= page.start <= (0 if log is None else log.size):
-        raise _unusable("entries are missing before those that it holds")
+        raise _unusable("there is a gap between the entries in the database and the entries in the file")
     fresh = page.entries
     if head is not None and log is not None:
         known = min(log.size - page.start, len(page.entries))
         _check_same(transaction, log.first + page.start, page.entries[:known])
         fresh = page.entries[known:]
-        if log in head.finished or not fresh:  # what a finished log has lost, the root has given up
+        if log in head.finished or not fresh:  # Entries that a finished log has lost are never added back.
             has_end = page.checkpoint and not head.checkpoint and page.start + known == head.log.size
             return move_head(transaction, head, head.state, page.checkpoint) if has_end else head
     elif head is not None:
@@ -87,18 +92,18 @@ def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, 
     for start in range(0, len(fresh), _ENTRIES_PER_WRITE):
         state = None if head is None else head.state
         for data in fresh[start : start + _ENTRIES_PER_WRITE]:
-            state = _take_entry(state, read_entry(data), transaction, at)
+            state = _apply_entry(state, read_entry(data), transaction, at)
             if state.policy.log.origin != page.origin:
                 raise _unusable("it mixes the entries of two logs")
         if state is not None:
             is_last = start + _ENTRIES_PER_WRITE >= len(fresh)
             head = move_head(transaction, head, state, page.checkpoint if is_last else b"")
     if head is None:
-        raise _unusable("it holds no log")
+        raise _unusable("it does not contain a log")
     return head
 
 
-def _take_entry(state: LogState | None, entry: Entry, transaction: Transaction, at: datetime) -> LogState:
+def _apply_entry(state: LogState | None, entry: Entry, transaction: Transaction, at: datetime) -> LogState:
     if state is None:
         return start_log(entry, transaction, pinned=None, at=at)
     return append_entry(state, entry, transaction, at=at)
@@ -109,15 +114,15 @@ def _check_same(transaction: Transaction, position: int, entries: tuple[bytes, .
     if tuple(stored) != entries:
         raise UserFacingError(
             "log.fork",
-            "the file and the database have different entries in the same place of the log",
-            "Keep both, and call your auditor.",
+            "the file and the database have different entries at the same log position",
+            "Keep both the file and the database, and contact your auditor.",
         )
 
 
 def _check_signed(head: LogHead) -> None:
     state = head.state
     if not head.checkpoint or open_log_checkpoint(head.checkpoint, state.policy.log) != state.checkpoint:
-        raise _unusable("the log's key has not signed the entries in it")
+        raise _unusable("its entries are not covered by a checkpoint signed with the log key")
 
 
 def _unusable(reason: str) -> UserFacingError:

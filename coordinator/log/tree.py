@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Merkle tree in the database.  Each entry keeps the nodes that it completes, its leaf first."""
+"""Stores the log's Merkle tree in the database, and builds inclusion proofs from it.
+
+Each entry's row holds the entry's leaf hash, followed by the root hashes of the subtrees that the entry
+completes.
+"""
 
 from collections.abc import Iterable, Sequence
 
@@ -17,20 +21,21 @@ from quorumseal.proofs.log.merkle import (
 
 
 def grow_tree(tree: Frontier, entries: Iterable[bytes]) -> tuple[Frontier, list[bytes]]:
-    """Return the tree after more entries, and the nodes that each of them keeps."""
+    """Append entries to a tree. Return the new tree, and the concatenated hashes to store with each entry."""
     grown, nodes = tree.extend(map(leaf_hash, entries))
-    kept: list[bytes] = []
+    hashes: list[bytes] = []
     for node in nodes:
-        kept.append(kept.pop() + node.hash if node.level else node.hash)
-    return grown, kept
+        hashes.append(hashes.pop() + node.hash if node.level else node.hash)
+    return grown, hashes
 
 
 def read_frontier(transaction: Transaction, first: int, size: int) -> Frontier:
-    """Return the tree of so many entries, of the log that begins at a position."""
+    """Return the tree over the first ``size`` entries of the log that starts at row position ``first``."""
     return Frontier(size, tuple(_read_nodes(transaction, first, frontier_nodes(size)).values()))
 
 
 def prove(transaction: Transaction, first: int, index: int, size: int) -> Sequence[bytes]:
+    """Return the inclusion proof for entry ``index`` at tree size ``size``. The log starts at ``first``."""
     nodes = _read_nodes(transaction, first, inclusion_nodes(index, size))
     return prove_inclusion(index, size, lambda level, number: nodes[NodePosition(level, number)])
 
@@ -38,9 +43,11 @@ def prove(transaction: Transaction, first: int, index: int, size: int) -> Sequen
 def _read_nodes(
     transaction: Transaction, first: int, wanted: Iterable[NodePosition]
 ) -> dict[NodePosition, bytes]:
-    keepers = {node: first + ((node.index + 1) << node.level) - 1 for node in wanted}
-    kept = transaction.read_nodes({*keepers.values()}) if keepers else {}
-    found = {node: kept.get(at, b"")[node.level * HASH_SIZE :][:HASH_SIZE] for node, at in keepers.items()}
-    if any(len(each) != HASH_SIZE for each in found.values()):
+    positions = {node: first + ((node.index + 1) << node.level) - 1 for node in wanted}
+    hashes = transaction.read_nodes({*positions.values()}) if positions else {}
+    found = {
+        node: hashes.get(at, b"")[node.level * HASH_SIZE :][:HASH_SIZE] for node, at in positions.items()
+    }
+    if any(len(node_hash) != HASH_SIZE for node_hash in found.values()):
         raise incomplete()
     return found

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades a database of an older version: alone, after a backup, and in one transaction."""
+"""Upgrades an older database schema in one transaction, after locking the database and backing it up."""
 
 import logging
 import os
@@ -22,37 +22,37 @@ _log = logging.getLogger(__name__)
 
 
 def upgrade_database(database: str, organisation: str, backups: Path) -> None:
-    """Do nothing unless it is older.  After an interruption it still is, and all is done again."""
+    """Back up and upgrade the database if its schema is older. An interrupted upgrade is safe to repeat."""
     if read_version(database, organisation) == VERSION:
         return
-    with closing(Engines(database)) as engines, _alone(engines):
-        if (version := read_version(database, organisation)) == VERSION:  # another one was quicker
+    with closing(Engines(database)) as engines, _exclusive_access(engines):
+        if (version := read_version(database, organisation)) == VERSION:  # Another process upgraded it.
             return
         backup = backups / f"{organisation}-version-{version}.backup"
-        _log.info("the database is of version %d: it is backed up to %s, then upgraded", version, backup)
-        # One name for all attempts: a service that fails and starts again must not fill the disk.
+        _log.info("Backing up the database (schema version %d) to %s before upgrading it.", version, backup)
+        # Every attempt uses the same file name, so that a service in a restart loop does not fill the disk.
         for draft in backups.glob(f".*{backup.name}.*.draft*"):
             draft.unlink()
         write_backup(database, backup, organisation, replace=True)
         with engines.writing() as connection:
             migrate(connection)
-    _log.info("the database is of version %d now", VERSION)
+    _log.info("Upgraded the database to schema version %d.", VERSION)
 
 
 @contextmanager
-def _alone(engines: Engines) -> Iterator[None]:
-    """Hold the writer's lock; refuse while any coordinator runs."""
+def _exclusive_access(engines: Engines) -> Iterator[None]:
+    """Hold the writer lock during the block, or raise an error if any coordinator is running."""
     if engines.file is not None:
         with os.fdopen(lock_file(engines.file)):
             yield
         return
-    with engines.reading() as connection:  # unlike one that writes, it may be silent during a long backup
+    with engines.reading() as connection:  # A read transaction has no idle timeout, so it outlasts a backup.
         is_locked = connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK)))
         if not is_locked or has_other_coordinator(connection):
             raise UserFacingError(
                 "coordinator.running",
-                "the database needs an upgrade, and another coordinator still uses it",
-                "Nothing was changed. Stop all older coordinators, standbys too, and then:",
+                "the database needs an upgrade, but another coordinator is still using it",
+                "Nothing was changed. Stop all older coordinators, including standbys, and then run:",
                 command="quorumseal coordinator run",
             )
         yield

@@ -1,6 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Invitations, enrollments and proposals: what comes before a policy.  They are ``papers``, outside the log.
+"""Manages invitations, enrollments, and policy proposals: the steps that lead to a new policy.
 
-``roll`` says who may call.  ``enrollments`` and ``proposals`` take what members send, ``operations`` what the
-operator does beside a running server, and ``membership`` keeps that server up to date.
+A new signer receives an *invitation*, and uses it to submit an *enrollment*, which is a signed list of the
+signer's public keys. A policy administrator then includes those keys in a *proposal* for the next policy.
+When enough administrators have signed the proposal, the coordinator appends the policy to the log. Until
+then, all of this data is in the database's key-value store (see ``store``), outside the log.
+
+``members`` combines the stored data with the active policy to determine who can call the API. ``enrollments``
+and ``proposals`` validate what members submit, and ``operations`` has the changes that the operator's
+commands make. ``membership`` caches the result in a running coordinator and keeps it up to date.
 """

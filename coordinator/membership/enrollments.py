@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An enrollment brings keys on the word of an invitation, which it uses up, or of a signer's listed key."""
+"""Validates and stores enrollments, in which a member submits new public keys.
+
+An enrollment must be authorized by a credential (its ``voucher``). The credential is either a single-use
+invitation or a signing key that the policy already lists for the member.
+"""
 
 from datetime import datetime, timedelta
 from typing import Final
@@ -14,14 +18,15 @@ from quorumseal.rules.key_blocks import standing_votes
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.proposals import Enrollment
 
-_FORGOTTEN_AFTER: Final = timedelta(days=30)
-"""From its expiry: so long an invitation that is over says why."""
+_RETENTION: Final = timedelta(days=30)
+"""How long an invitation is kept after it expires, so that its holder gets a specific error."""
 
 
 def check_usable(invitation: EnrollmentCredential, members: MemberDirectory, *, at: datetime) -> None:
+    """Raise an error if the invitation has been withdrawn, has been used, or has expired."""
     require(not invitation.is_withdrawn, "invitation.withdrawn")
     require(invitation.envelope is None, "invitation.used")
-    require(invitation.key.id in members.standing, "invitation.withdrawn")
+    require(invitation.key.id in members.active_credentials, "invitation.withdrawn")
     require(invitation.expires is None or at < invitation.expires, "invitation.expired")
 
 
@@ -33,10 +38,10 @@ def enroll(
     *,
     at: datetime,
 ) -> None:
-    """Keep an enrollment that all its keys have signed.  The same keys again are harmless."""
-    credential = members.papers.vouchers.get(enrollment.voucher.id)
+    """Store an enrollment whose signatures are already verified. Repeating an enrollment is harmless."""
+    credential = members.snapshot.credentials.get(enrollment.voucher.id)
     if credential is None or not credential.is_invitation:
-        credential = _own_key_as_voucher(enrollment, members)
+        credential = _own_key_as_credential(enrollment, members)
     elif not credential.is_withdrawn and keys_of(credential.enrollment) == keys_of(enrollment):
         return
     else:
@@ -53,8 +58,8 @@ def enroll(
     )
 
 
-def take_sponsored(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
-    """Keep the invitations that colleagues' blocks have brought: a next policy forgets the blocks."""
+def store_sponsored_invitations(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
+    """Store the invitations contained in votes to block a key, because the next policy discards the votes."""
     if members.state is None:
         return
     in_use = set(_owners_of_keys(members, but=None))
@@ -68,19 +73,19 @@ def take_sponsored(transaction: Transaction, members: MemberDirectory, *, at: da
             put(transaction, key.id, invitation)
 
 
-def tend_vouchers(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
-    """Write down what has ended, so that no later policy brings it back; and forget the old."""
-    for name, credential in members.papers.vouchers.items():
-        if name in members.standing and credential.envelope is not None:
+def retire_credentials(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
+    """Mark ended credentials so that a later policy cannot reactivate them, and delete old credentials."""
+    for name, credential in members.snapshot.credentials.items():
+        if name in members.active_credentials and credential.envelope is not None:
             continue
-        if credential.expires is None or credential.expires + _FORGOTTEN_AFTER < at:
+        if credential.expires is None or credential.expires + _RETENTION < at:
             remove(transaction, EnrollmentCredential, name)
-        elif name not in members.standing and not credential.is_over:
+        elif name not in members.active_credentials and not credential.is_over:
             put(transaction, name, replace(credential, is_over=True))
 
 
-def _own_key_as_voucher(enrollment: Enrollment, members: MemberDirectory) -> EnrollmentCredential:
-    """Refuse an agent key: it lies on disk, and approves nothing."""
+def _own_key_as_credential(enrollment: Enrollment, members: MemberDirectory) -> EnrollmentCredential:
+    """Accept a listed signing key as a credential. An agent key is not enough, as it is easier to steal."""
     key, state = enrollment.voucher, members.state
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
     if not any(signer.name == enrollment.name and key in signer.keys for signer in signers):
@@ -90,7 +95,7 @@ def _own_key_as_voucher(enrollment: Enrollment, members: MemberDirectory) -> Enr
 
 
 def _check_free(enrollment: Enrollment, members: MemberDirectory) -> None:
-    """Refuse a key that is another's, or serves another purpose.  One may keep one's own."""
+    """Reject a key that is blocked, belongs to someone else, or is already used for a different purpose."""
     owners = _owners_of_keys(members, but=enrollment.voucher.id)
     for key, purpose in ((enrollment.key, "signs"), (enrollment.agent_key, "calls")):
         if key is not None:
@@ -99,10 +104,10 @@ def _check_free(enrollment: Enrollment, members: MemberDirectory) -> None:
 
 
 def _owners_of_keys(members: MemberDirectory, *, but: str | None) -> dict[str, tuple[str, str]]:
-    """Return name and purpose of each key that is in use, apart from those of one voucher's enrollment."""
+    """Map each key ID in use to its owner and purpose, ignoring the enrollment of the credential ``but``."""
     owners = {
         name: ("", "invites")
-        for name, credential in members.papers.vouchers.items()
+        for name, credential in members.snapshot.credentials.items()
         if credential.is_invitation
     }
     for enrollment in members.enrollments:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may call, and which enrollments wait for a policy.  That follows from the papers and the policy."""
+"""Determines who can call the API and which enrollments are pending, from stored data and the policy."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -17,27 +17,27 @@ from quorumseal.wire.transport import PendingPolicyChanges
 
 
 class Caller(Frozen):
-    """The owner of a key that opens the door."""
+    """A client of the API, such as a member's agent, the holder of an invitation, or a CI job."""
 
     name: str
     key: PublicKey
     account: str
-    """What it uses counts here.  Nobody can open further accounts at will, or spend from another's."""
+    """The account for resource limits. A caller cannot freely create accounts or use someone else's."""
     is_invitation: bool = False
     is_blocked: bool = False
     is_in_root: bool = False
-    """Whether the policy lists this key as the agent of a root member."""
+    """Whether the policy lists this key as the agent key of a policy administrator."""
     witness: str | None = None
-    """The ID of this key, if it cosigns. A blocked key has none, so its reports are ignored."""
+    """The key's ID if it is a witness key. This is None for a blocked key, so its reports are ignored."""
     start_for_job: Callable[[Any], None] | None = None
-    """All that a pipeline's job may do."""
+    """For a CI job, the handler of the only RPC that it can make: requesting a release."""
 
 
 class MemberDirectory:
-    """The members at one moment."""
+    """A snapshot of the organization's members, invitations, and pending enrollments."""
 
     def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
-        self.papers, self.state = snapshot, state
+        self.snapshot, self.state = snapshot, state
         self.blocked = frozenset[str]() if state is None else state.blocked
         listed = defaultdict[str, set[str]](set)
         if state is not None:
@@ -46,31 +46,31 @@ class MemberDirectory:
             for agent in agent_keys_of(state.policy):
                 listed[agent.name].add(agent.key.id)
         self.listed = {name: frozenset(keys) for name, keys in listed.items()}
-        """The ids of each name's signing keys and agent keys."""
-        self.standing = {
+        """The IDs of the signing keys and agent keys that the policy lists for each name."""
+        self.active_credentials = {
             name: credential
-            for name, credential in snapshot.vouchers.items()
+            for name, credential in snapshot.credentials.items()
             if not self._has_ended(credential)
         }
         self.enrollments = tuple(
-            found for credential in self.standing.values() if (found := credential.enrollment)
+            found for credential in self.active_credentials.values() if (found := credential.enrollment)
         )
 
     def is_of(self, snapshot: MembershipSnapshot, state: LogState | None) -> bool:
-        """Whether these would make the same roll."""
+        """Return whether the same directory would result from these arguments, so that it can be reused."""
         if state is None or self.state is None:
-            return snapshot is self.papers and state is self.state
+            return snapshot is self.snapshot and state is self.state
         is_same_policy = state.policy.digest == self.state.policy.digest
-        return snapshot is self.papers and is_same_policy and state.blocked == self.blocked
+        return snapshot is self.snapshot and is_same_policy and state.blocked == self.blocked
 
     def callers(self) -> dict[bytes, Caller]:
-        """Return them by their bare keys."""
+        """Return everyone who can authenticate to the API, keyed by raw public key."""
         found = {}
         witnesses = {witness.key for witness in self.state.policy.log.witnesses} if self.state else set()
         members = {signer.name for signer in self.state.root.signers} if self.state else set()
         agents = agent_keys_of(self.state.policy) if self.state else ()
         root_agents = {agent.key for agent in agents if agent.name in members}
-        for name, listed, account, is_invitation in self._door_keys():
+        for name, listed, account, is_invitation in self._api_keys():
             key = load_key(listed)
             if key is not None and key.scheme is Scheme.ED25519:
                 found[key.raw] = Caller(
@@ -85,51 +85,42 @@ class MemberDirectory:
         return found
 
     def pending(self, *, at: datetime) -> PendingPolicyChanges:
-        vouchers = self.standing.values()
+        """Return the pending proposals and enrollments, and the names that have an unused invitation."""
+        credentials = self.active_credentials.values()
         invited = {
             credential.name
-            for credential in vouchers
+            for credential in credentials
             if not credential.envelope and credential.expires and at < credential.expires
         }
-        kept = sorted(self.papers.proposals.values(), key=lambda proposal: proposal.at)
+        stored = sorted(self.snapshot.proposals.values(), key=lambda proposal: proposal.at)
         return PendingPolicyChanges(
-            proposals=tuple(proposal.proposal for proposal in kept),
+            proposals=tuple(proposal.proposal for proposal in stored),
             enrollments=tuple(
-                credential.envelope for credential in vouchers if credential.envelope is not None
+                credential.envelope for credential in credentials if credential.envelope is not None
             ),
             invited=tuple(sorted(invited)),
         )
 
-    def _door_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
-        # An invitation that is over still gets in, to be told why it enrolls nobody.
-        for enrollment_credential in self.papers.vouchers.values():
-            if (
-                enrollment_credential.is_invitation and enrollment_credential.page is None
-            ):  # a changed page could keep its code
-                yield (
-                    enrollment_credential.name,
-                    enrollment_credential.key,
-                    f"invitation of {enrollment_credential.name} by {enrollment_credential.sponsor}",
-                    True,
-                )
-        # What a signer's own key vouches for waits for the root: a thief would keep a door open by it.
-        for credential in self.standing.values():
-            if (
-                credential.is_invitation
-                and credential.enrollment is not None
-                and credential.enrollment.agent_key is not None
-            ):
-                yield (
-                    credential.name,
-                    credential.enrollment.agent_key,
-                    f"{credential.name} by {credential.sponsor}",
-                    False,
-                )
+    def _api_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
+        """Yield the name, key, account, and invitation flag for each key that can authenticate."""
+        # An expired or used invitation can still authenticate, so that its holder gets a specific error.
+        for credential in self.snapshot.credentials.values():
+            # Passkey invitations are excluded, because a tampered approval page could steal their secret.
+            if credential.is_invitation and credential.page is None:
+                account = f"invitation of {credential.name} by {credential.sponsor}"
+                yield credential.name, credential.key, account, True
+        # An agent key that was enrolled with a signing key has no access until a policy lists it. Otherwise,
+        # someone who stole the signing key could use it to keep access.
+        for credential in self.active_credentials.values():
+            enrollment = credential.enrollment
+            if credential.is_invitation and enrollment is not None and enrollment.agent_key is not None:
+                account = f"{credential.name} by {credential.sponsor}"
+                yield credential.name, enrollment.agent_key, account, False
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
             yield agent.name, agent.key, agent.key.id, False
 
     def _has_ended(self, credential: EnrollmentCredential) -> bool:
-        """Whether it is withdrawn, or a policy has settled it, or it rests on a key that counts no more."""
+        """Return whether a credential is withdrawn, is superseded by a policy, or uses an invalid key."""
         if credential.is_over or credential.is_withdrawn:
             return True
         if (
@@ -148,5 +139,5 @@ class MemberDirectory:
 
 
 def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:
-    """Return the keys that an enrollment brings."""
+    """Return the keys in an enrollment, or an empty tuple for None."""
     return () if enrollment is None else enrollment.keys

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the operator's commands do.  A server that runs on the same database notices it within a second."""
+"""Membership changes made by the operator's commands. A running coordinator notices them within a second."""
 
 from datetime import datetime
 
@@ -9,7 +9,7 @@ from coordinator.membership.store import (
     BootstrapConfig,
     EnrollmentCredential,
     StoredProposal,
-    load_papers,
+    load_membership,
     put,
     remove,
 )
@@ -23,8 +23,8 @@ from quorumseal.wire.invitations import Invitation, read_addresses
 from quorumseal.wire.transport import PendingPolicyChanges
 
 
-def store_founding(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:
-    """Keep what the founding is drafted from, once all founders have enrolled."""
+def store_bootstrap_config(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:
+    """Store the inputs for the first policy, which is drafted once all initial signers have enrolled."""
     put(transaction, "", BootstrapConfig(policy_file=policy_file, origin=origin, log_key=log_key))
 
 
@@ -39,7 +39,7 @@ def invite(
     page: str | None = None,
     at: datetime,
 ) -> Invitation:
-    """Withdraw this name's invitations, and return a new one.  Its code is stored nowhere."""
+    """Create an invitation, and withdraw earlier invitations for this name. Its secret is never stored."""
     invitation = Invitation(
         name=check_name(name),
         organisation=organisation,
@@ -57,20 +57,20 @@ def invite(
 
 
 def withdraw(transaction: Transaction, name: str) -> bool:
-    """End a name's invitations, and its enrollments that no policy lists.  Say if there were any."""
-    vouchers = load_papers(transaction).vouchers.values()
+    """Withdraw a name's invitations and pending enrollments, and return whether there were any."""
+    credentials = load_membership(transaction).credentials.values()
     ending = [
         credential
-        for credential in vouchers
+        for credential in credentials
         if credential.name == name and not (credential.is_over or credential.is_withdrawn)
     ]
-    for enrollment_credential in ending:
-        put(transaction, enrollment_credential.key.id, replace(enrollment_credential, is_withdrawn=True))
+    for credential in ending:
+        put(transaction, credential.key.id, replace(credential, is_withdrawn=True))
     return bool(ending)
 
 
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
-    """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
+    """Store an unsigned proposal from the operator, replacing any earlier proposal from the operator."""
     withdraw_drafted(transaction)
     put(
         transaction,
@@ -80,11 +80,12 @@ def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -
 
 
 def withdraw_drafted(transaction: Transaction) -> None:
-    """Remove the proposal that the operator has made, if there is one."""
-    for name, kept in load_papers(transaction).proposals.items():
-        if not kept.accounts:
+    """Delete the proposal that the operator drafted, if there is one."""
+    for name, stored in load_membership(transaction).proposals.items():
+        if not stored.accounts:
             remove(transaction, StoredProposal, name)
 
 
 def read_pending(transaction: Transaction, state: LogState | None, *, at: datetime) -> PendingPolicyChanges:
-    return MemberDirectory(load_papers(transaction), state).pending(at=at)
+    """Return the pending proposals, enrollments, and invitations."""
+    return MemberDirectory(load_membership(transaction), state).pending(at=at)

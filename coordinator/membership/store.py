@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the database keeps about membership.  None of it is believed by an agent."""
+"""Stores membership data in the database's key-value store. Agents do not trust any of this data."""
 
 import secrets
 from collections.abc import Mapping
@@ -22,13 +22,13 @@ _VERSION: Final = ("membership", "version")
 
 
 class MembershipItem(JsonObject):
-    """A small document of one kind, under a name."""
+    """The base class for JSON documents that are stored under the key ``(KIND, name)``."""
 
     KIND: ClassVar[str]
 
 
 class BootstrapConfig(MembershipItem):
-    """From what the first proposal is drafted.  There is one, without a name."""
+    """The inputs for drafting the first policy. There is at most one, stored under the empty name."""
 
     KIND = "founding"
 
@@ -38,24 +38,24 @@ class BootstrapConfig(MembershipItem):
 
 
 class EnrollmentCredential(MembershipItem):
-    """A key that vouches for one enrollment: an invitation's, or a signer's own.  Its id is its name."""
+    """A key that authorizes one enrollment: an invitation key or a signer's own key. Stored by key ID."""
 
     KIND = "voucher"
 
     name: Name
     key: Key
     expires: datetime | None = None
-    """Only an invitation does."""
+    """The expiry time of an invitation, or None for a signer's own key."""
     is_for_auditor: bool = False
     page: str | None = None
-    """It enrolls a passkey of the page with this origin, and nothing else."""
+    """If set, the invitation can enroll only a passkey for the approval page at this web origin."""
     sponsor: Name | None = None
-    """The colleague whose block has brought this invitation."""
+    """The member who created this invitation by voting to block the invitee's key, if any."""
     sponsor_key: Digest | None = None
-    """The id of the key that signed that block."""
+    """The ID of the key that signed the sponsor's vote."""
     envelope: Envelope | None = None
     had: frozenset[Digest] | None = None
-    """The keys that the policy listed for this name when it was sponsored or used; None for a newcomer."""
+    """The key IDs listed for this name when the credential was sponsored or used. None for a new signer."""
     is_withdrawn: bool = False
     is_over: bool = False
 
@@ -69,55 +69,58 @@ class EnrollmentCredential(MembershipItem):
 
 
 class StoredProposal(MembershipItem):
-    """A proposal, by the digest of its policy."""
+    """A pending policy proposal, stored under the digest of its policy."""
 
     KIND = "proposal"
 
     proposal: Proposal
     at: datetime
     accounts: tuple[str, ...] = ()
-    """Whose room it takes: that of all who have sent it.  Nobody's if the coordinator has drafted it."""
+    """The accounts that sent the proposal, for their quotas. This is empty if the coordinator drafted it."""
     drafted_from: Digest | None = None
-    """Of a founding: it is drafted anew when the policy file or an enrollment changes."""
+    """For the first policy, a digest of its inputs. The policy is drafted again if the inputs change."""
 
 
 class MembershipSnapshot(Frozen):
-    """All of them at one moment."""
+    """All stored membership data, read in one transaction."""
 
     version: bytes | None
-    founding: BootstrapConfig | None
-    vouchers: Mapping[str, EnrollmentCredential]
+    bootstrap: BootstrapConfig | None
+    credentials: Mapping[str, EnrollmentCredential]
     proposals: Mapping[str, StoredProposal]
 
 
-_Paper = TypeVar("_Paper", bound=MembershipItem)
+_Item = TypeVar("_Paper", bound=MembershipItem)
 
 
-def load_papers(transaction: Transaction) -> MembershipSnapshot:
+def load_membership(transaction: Transaction) -> MembershipSnapshot:
+    """Read all membership data from the key-value store."""
     return MembershipSnapshot(
         version=find_version(transaction),
-        founding=_load(transaction, BootstrapConfig).get(""),
-        vouchers=_load(transaction, EnrollmentCredential),
+        bootstrap=_load(transaction, BootstrapConfig).get(""),
+        credentials=_load(transaction, EnrollmentCredential),
         proposals=_load(transaction, StoredProposal),
     )
 
 
 def find_version(transaction: Transaction) -> bytes | None:
-    """Return what changes with every paper, whichever process writes it."""
-    return transaction.find_paper(*_VERSION)
+    """Return a random token that changes whenever any process changes the membership data."""
+    return transaction.kv_get(*_VERSION)
 
 
-def put(transaction: Transaction, name: str, paper: MembershipItem) -> None:
+def put(transaction: Transaction, name: str, item: MembershipItem) -> None:
+    """Create or replace an item, and change the version token so that running coordinators reload."""
     transaction.kv_put(*_VERSION, secrets.token_bytes(16))
-    transaction.kv_put(paper.KIND, name, canonical_json(paper.to_json()))
+    transaction.kv_put(item.KIND, name, canonical_json(item.to_json()))
 
 
 def remove(transaction: Transaction, kind: type[MembershipItem], name: str) -> None:
+    """Delete an item, and change the version token so that running coordinators reload."""
     transaction.kv_put(*_VERSION, secrets.token_bytes(16))
     transaction.kv_put(kind.KIND, name, None)
 
 
-def _load(transaction: Transaction, kind: type[_Paper]) -> dict[str, _Paper]:
+def _load(transaction: Transaction, kind: type[_Item]) -> dict[str, _Item]:
     return {name: read_object(data, kind) for name, data in transaction.kv_items(kind.KIND).items()}
 
 

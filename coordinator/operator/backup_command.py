@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator backup``."""
+"""The ``quorumseal coordinator backup`` command, which copies the database to a file."""
 
 import os
 import sys
@@ -18,8 +18,8 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Copy the database, SQLite or PostgreSQL, into one new file, and check the copy.
-The coordinator may run meanwhile. Its keys and settings are not in a backup."""
+Back up the SQLite or PostgreSQL database to a new file, and verify the backup.
+The coordinator can keep running. The backup does not include keys or settings."""
 
 
 class Options(CommandOptions, DataDirOption):
@@ -29,14 +29,14 @@ class Options(CommandOptions, DataDirOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE", help="a new file; in a directory, it is named after the time")
+    parser.add_argument("file", metavar="FILE", help="the file to create, or a directory to create it in")
     add_directory_option(parser)
 
 
 def run(options: Options) -> int:
     with in_directory(options.data_dir) as directory:
         settings, file = read_settings(directory), Path(options.file)
-        if os.path.isdir(file):  # noqa: PTH112 - pathlib raises where it may not look
+        if os.path.isdir(file):  # noqa: PTH112 - pathlib raises an error if permission is denied
             file /= f"{settings.organisation}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
         head = write_backup(settings.database, file, settings.organisation)
     entries = 0 if head is None else head.state.size
@@ -44,7 +44,7 @@ def run(options: Options) -> int:
         print_json({"done": True, "file": str(file), "entries": entries})
         return ExitCode.DONE
     screen, name = Screen(sys.stdout), shell_quote(str(file))
-    screen.say(Severity.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
-    screen.add("Keep it on another machine. It has no key: copy the directory's keys apart.")
-    screen.command("To go back to it:", settings.directory.command(f"coordinator restore {name}"))
+    screen.say(Severity.FACT, f"Backed up {count_text(entries, 'log entry', 'log entries')} to {name}.")
+    screen.add("Store the backup on another computer. It contains no keys, so back those up separately.")
+    screen.command("To restore this backup:", settings.directory.command(f"coordinator restore {name}"))
     return ExitCode.DONE

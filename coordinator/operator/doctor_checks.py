@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's part of ``doctor``: it tries all that the settings name, and changes nothing."""
+"""The coordinator's checks for ``quorumseal doctor``, which test its settings without changing anything."""
 
 import os
 import shutil
@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operations import read_pending
 from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
@@ -44,25 +44,33 @@ _LOW_FREE_BYTES: Final = 1 << 30
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
+    """Check the database, keys, certificate, directories, and process that a data directory refers to."""
     settings = read_settings(DataDirectory(path=directory, is_named=directory != DataDirectory.usual().path))
     at = datetime.now(UTC)
-    said = set[str]()  # the running coordinator and its database may tell of the same fault
-    # The first fault becomes the last line, and "Start it" helps only when nothing else is wrong.
-    for part in (_examine_database, _examine_keys, _examine_certificate, _examine_places, _examine_process):
+    reported = set[str]()  # The running coordinator and the database checks can report the same problem.
+    # The screen ends with the first problem. The process is checked last, because the advice to start it
+    # helps only when nothing else is wrong.
+    for part in (
+        _examine_database,
+        _examine_keys,
+        _examine_certificate,
+        _examine_directories,
+        _examine_process,
+    ):
         found: list[DiagnosticResult] = []
         try:
             found.extend(part(settings, at))
         except UserFacingError as error:
             found.append(refused(settings.directory.complete(error)))
-        yield from (result for result in found if result.says not in said)
-        said.update(result.says for result in found)
+        yield from (result for result in found if result.says not in reported)
+        reported.update(result.says for result in found)
 
 
 def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     try:
         health = fetch_health(settings)
     except TimeoutError:
-        yield wrong("It hangs: it runs, and does not answer", "End its process, and start it again.")
+        yield wrong("The coordinator is running but does not respond", "Kill its process, and restart it.")
         return
     if health is not None:
         yield from _examine_running(settings, health)
@@ -70,13 +78,15 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
     try:
         find_free_port(settings.listen)
     except OSError as error:
-        next_step = "End the program that listens there, or change listen in the settings."
-        yield wrong(f"It cannot listen on {settings.listen}: {os.strerror(error.errno or 0)}", next_step)
-    yield wrong("It does not run", "Start it", settings.directory.command("coordinator run"))
+        next_step = "Stop the program that uses this port, or change the listen setting."
+        reason = os.strerror(error.errno or 0)
+        yield wrong(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
+    command = settings.directory.command("coordinator run")
+    yield wrong("The coordinator is not running", "To start it", command)
 
 
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
-    yield fine(f"It {'serves' if health.is_serving else 'stands by'} on {settings.listen}")
+    yield fine(f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}")
     yield from (refused(settings.directory.complete(error)) for error in health.faults)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
@@ -86,18 +96,18 @@ def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[
 
 
 def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[DiagnosticResult]:
-    """A standby is healthy only while another coordinator serves and may write."""
+    """Check, on behalf of a standby, that another coordinator is active and is allowed to write."""
     with closing(Storage(settings.database, settings.organisation)) as storage:
         with storage.engines.reading() as connection:
             is_served = storage.engines.postgresql and has_serving_coordinator(connection)
         if not is_served:
             yield wrong(
-                "No coordinator serves",
+                "No coordinator is active",
                 "If a failover is in progress, try again in a few seconds. Otherwise, read this "
-                "coordinator's running log to see why it does not take over.",
+                "coordinator's application log to see why it does not take over.",
             )
-        if rewind := find_rewind(storage, settings.high_water_mark):
-            yield refused(settings.directory.complete(rewind))
+        if rollback := find_rollback(storage, settings.high_water_mark):
+            yield refused(settings.directory.complete(rollback))
 
 
 def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
@@ -110,44 +120,49 @@ def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
     if synchronous and replicas:
         found.append(fine("PostgreSQL replicates synchronously"))
     elif synchronous:
-        says = "PostgreSQL waits for a synchronous replica and none is connected, so nothing can be written"
+        says = "Nothing can be written, because PostgreSQL needs a synchronous replica and none is connected"
         found.append(wrong(says, "Start a replica, or repair its connection to the primary."))
     elif replicas:
-        says = (
-            "PostgreSQL replicates asynchronously, so a failover can lose entries and waits for every witness"
+        says = "PostgreSQL replicates asynchronously, so a failover can lose log entries"
+        next_step = (
+            "After a failover, writing resumes only when every witness has connected. To avoid this, set "
+            "synchronous_standby_names, and keep synchronous_commit on."
         )
-        found.append(warning(says, "Set synchronous_standby_names, and keep synchronous_commit on."))
+        found.append(warning(says, next_step))
     if timeline is None:
-        says = (
-            "PostgreSQL does not reveal its timeline, so a point-in-time recovery in place can go unnoticed"
-        )
+        says = "PostgreSQL hides its timeline ID, so an in-place point-in-time recovery can go unnoticed"
         found.append(warning(says, "Allow pg_current_wal_lsn(), or always restore to a new host name."))
     return found
 
 
 def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
-    """Only warn: a machine may not reach its own public name, and a standby's fault is not this one's."""
+    """Test a TLS connection to one of the coordinator's public addresses.
+
+    A failure is only a warning, because a server may be unable to reach its own public host name, and because
+    the address may belong to a standby.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it is compared, and nothing is sent
+    # Verification is off because nothing is sent, and a self-signed certificate is compared below.
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_alpn_protocols(["h2"])
     try:
         with (
             socket.create_connection((host_of(address), port_of(address)), _CONNECT_SECONDS) as connected,
             context.wrap_socket(connected, server_hostname=host_of(address)) as secured,
         ):
-            shown = secured.getpeercert(binary_form=True) or b""
+            certificate = secured.getpeercert(binary_form=True) or b""
     except TimeoutError:
-        return warning(f"{address} does not answer in time", "Check the firewall, and run doctor there.")
+        return warning(f"{address} timed out", "Check the firewall, and run doctor on that server.")
     except (OSError, ValueError) as error:
         reason = visible(getattr(error, "strerror", None) or str(error))
         return warning(
-            f"{address} cannot be reached from here: {reason}",
-            "Check that it runs, its name, and the firewall.",
+            f"{address} is not reachable from this computer: {reason}",
+            "Check the host name and the firewall, and make sure that a coordinator is running there.",
         )
-    if tls.is_self_signed and shown != tls.der:
-        next_step = "Let a proxy pass TLS through, and give each standby the same certificate."
-        return warning(f"{address} shows another certificate, which agents refuse", next_step)
-    return fine(f"{address} answers")
+    if tls.is_self_signed and certificate != tls.der:
+        next_step = "Configure any proxy for TLS passthrough, and give every standby the same certificate."
+        return warning(f"{address} presents a different certificate, which agents will reject", next_step)
+    return fine(f"{address} is reachable")
 
 
 def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
@@ -158,49 +173,49 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         coordinators, replication = storage.coordinators(), _examine_replication(storage)
     yield from replication
     if state is None:
-        yield _judge_founding(settings, pending)
+        yield _check_initial_setup(settings, pending)
         return
     yield fine(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
-    yield _judge_policy(state, at)
+    yield _check_policy_expiry(state, at)
     if isinstance(state.settings, Unreadable):
         says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
-        yield wrong(says, "Upgrade Quorumseal on this machine")
+        yield wrong(says, "Upgrade Quorumseal on this server.")
     elif state.settings.jobs:
-        yield fine(f"Jobs ask with --as-job {address_for_jobs(settings)}")
+        yield fine(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
     for proposal in (
         proposal for proposal in pending.proposals if proposal.policy.log.key != state.policy.log.key
     ):
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
-        says = f"A new {'log' if is_new_log else 'key for the log'} waits for {awaited}"
+        says = f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
         if is_new_log:
-            yield warning(says, "Each of them runs the quorumseal join line that restore printed for them.")
+            yield warning(says, 'Ask each of them to run the "quorumseal join" command that restore printed.')
         else:
-            yield warning(says, "They run", "quorumseal policy sign")
+            yield warning(says, "Ask them to run", "quorumseal policy sign")
         if proposal.policy.log.key not in settings.public_log_keys():
-            next_step = "Before they sign, copy it here, and add it to log_key in the settings."
-            yield warning("This directory lacks that new key", next_step)
+            next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
+            yield warning("This coordinator does not have the proposed log key", next_step)
     if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
-        yield fine(f"Standing by: {names_text(standbys)}")
+        yield fine(f"Standby coordinators: {names_text(standbys)}")
 
 
-def _judge_founding(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
-    says = f"{settings.organisation} is not founded yet"
+def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
+    says = f"The initial setup of {settings.organisation} is"
     if pending.proposals:
         awaited = names_text(awaited_signers(pending.proposals[0], None))
-        return warning(f"{says}: it waits for {awaited} to sign", "They run", "quorumseal join")
-    waits = f": it waits for {names_text(pending.invited)} to join" if pending.invited else ""
+        return warning(f"{says} waiting for {awaited} to sign", "Ask them to run", "quorumseal join")
+    waits = f" waiting for {names_text(pending.invited)} to join" if pending.invited else " not complete"
     again = settings.directory.command(f"coordinator invite {min(pending.invited, default='NAME')}")
-    return warning(says + waits, "For an invitation that is lost or too old", again)
+    return warning(says + waits, "To replace a lost or expired invitation", again)
 
 
-def _judge_policy(state: LogState, at: datetime) -> DiagnosticResult:
-    """Only warn: no restart would help, and members need the coordinator to renew it."""
+def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
+    """Check the policy's expiry. This only warns, because renewing the policy needs a running coordinator."""
     expires = state.policy.expires
     if expires - at > RENEWAL_NOTICE:
-        return fine(f"Its policy holds until {day_text(expires)}")
-    says = f"Nothing is released from {day_text(expires)} on, when the policy expires"
-    return warning(says, "A member of the root runs", "quorumseal policy edit --renew")
+        return fine(f"The policy is valid until {day_text(expires)}")
+    says = f"No releases can be approved from {day_text(expires)}, when the policy expires"
+    return warning(says, "To renew the policy, ask an administrator to run", "quorumseal policy edit --renew")
 
 
 def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -209,31 +224,33 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
     for path in filter(None, (*files, settings.passphrase_file, settings.tls_key)):
         name = shell_quote(str(path))
         try:
-            if path.stat().st_mode & stat.S_IRWXO:  # a group may be a service's
-                yield warning(f"Other users of this machine can read {name}", "Close it", f"chmod o= {name}")
+            if path.stat().st_mode & stat.S_IRWXO:  # Group access is allowed, because a service may need it.
+                says = f"Other users of this computer can read {name}"
+                yield warning(says, "To remove their access", f"chmod o= {name}")
         except OSError as error:
-            yield wrong(f"{name} cannot be read: {error.strerror}", "Put it back, or correct the settings.")
-    for each in settings.log_key:
-        settings.open_log_key(each)
-    yield fine("The log's key can be opened")
+            yield wrong(f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting.")
+    for log_key in settings.log_key:
+        settings.open_log_key(log_key)
+    yield fine("The log key can be loaded")
 
 
 def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
     tls = read_tls(settings.tls_certificate, settings.tls_key)
-    says = f"Its certificate is valid until {day_text(tls.expires)}"
+    says = f"The TLS certificate is valid until {day_text(tls.expires)}"
     if tls.expires - at <= _CERTIFICATE_NOTICE:
-        yield (warning if at < tls.expires else wrong)(says, "Replace its files; it needs no restart.")
+        yield (warning if at < tls.expires else wrong)(says, "Replace its files. No restart is needed.")
     elif not tls.is_self_signed:
         yield fine(says)
 
 
-def _examine_places(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     files = filter(None, (file_of(settings.database), settings.high_water_mark))
     for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
-        there = next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
-        name, free = shell_quote(str(place)), shutil.disk_usage(there).free
-        if not (there.is_dir() and os.access(there, os.W_OK | os.X_OK)):
-            yield wrong(f"It cannot write in {name}", "Make its user the owner, or name another directory.")
+        existing = next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+        name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
+        if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
+            next_step = "Make the coordinator's user the owner of this directory, or configure another one."
+            yield wrong(f"The coordinator cannot write to {name}", next_step)
         elif free < _LOW_FREE_BYTES:
-            judge = warning if free > _MIN_FREE_BYTES else wrong
-            yield judge(f"Only {free >> 20} MiB are free in {name}", "Make room there.")
+            make_result = warning if free > _MIN_FREE_BYTES else wrong
+            yield make_result(f"Only {free >> 20} MiB of disk space is left in {name}", "Free up some space.")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator init``."""
+"""The ``quorumseal coordinator init`` command, which creates a data directory and invites the signers."""
 
 import sys
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Final
 
-from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
+from coordinator.operator.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_data_dir import (
     LayoutOptions,
     add_layout_options,
@@ -18,7 +18,7 @@ from coordinator.operator.new_data_dir import (
     write_new_file,
 )
 from coordinator.server.addresses import is_loopback
-from coordinator.server.bootstrap import offer_founding, read_policy_file
+from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
     POLICY_FILE,
     CoordinatorSettings,
@@ -35,8 +35,9 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation
 
 ABOUT: Final = """\
-Set up a coordinator's directory, and print an invitation for each founder. They
-make their keys on their own machines, and sign the first policy there.
+Create a coordinator's data directory, and print an invitation for each initial
+signer. The signers generate their keys and sign the first policy on their own
+computers. For example:
 
   quorumseal coordinator init acme --product widget \\
     --signer alice=engineering --signer bob=security --signer carol=release \\
@@ -54,9 +55,14 @@ class Options(CommandOptions, DataDirOption, LayoutOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("organization", metavar="ORGANIZATION", type=read_name, help="such as acme")
+    parser.add_argument("organization", metavar="ORGANIZATION", type=read_name, help="a name, such as acme")
     parser.add_argument(
-        "--product", metavar="NAME", type=read_name, action="append", default=[], help="what is released"
+        "--product",
+        metavar="NAME",
+        type=read_name,
+        action="append",
+        default=[],
+        help="a product that you release (repeatable)",
     )
     parser.add_argument(
         "--signer",
@@ -64,9 +70,9 @@ def add_arguments(parser: ArgumentParser) -> None:
         type=_read_signer,
         action="append",
         default=[],
-        help="a founder; several roles have commas between them",
+        help="an initial signer and their comma-separated roles (repeatable)",
     )
-    parser.add_argument("--policy", metavar="FILE", help="your own policy.toml, instead of those two")
+    parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
     add_layout_options(parser)
     add_directory_option(parser)
     parser.add_argument("--demo", action="store_true", help=SUPPRESS)
@@ -77,14 +83,14 @@ def run(options: Options) -> int:
     organisation, _ = read_founders(policy_file, options.policy or POLICY_FILE)
     if options.policy is not None and organisation != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
-        raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
+        raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
     with (
         in_directory(options.data_dir) as directory,
         making_directory(directory, organisation, read_layout(options)) as settings,
     ):
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
-            invitations = invite_all(transaction, settings, offer_founding(transaction, settings))
+            invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
     if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
         print_json(
@@ -104,8 +110,9 @@ def _choose_policy_file(options: Options) -> str:
     if options.policy is not None and not (options.product or options.signer or options.demo):
         return read_policy_file(options.policy)
     if options.policy is not None or not (options.product and options.signer):
-        reason = "It takes --product and a --signer for each founder, or else only --policy"
-        raise UserFacingError("usage.arguments", reason, "For an example: quorumseal coordinator init --help")
+        reason = "This command needs either both --product and --signer, or --policy alone"
+        command = "quorumseal coordinator init --help"
+        raise UserFacingError("usage.arguments", reason, "To see an example:", command=command)
     roles_of: dict[str, set[str]] = defaultdict(set)
     for name, roles in options.signer:
         roles_of[name] |= roles
@@ -116,22 +123,18 @@ def _choose_policy_file(options: Options) -> str:
 def _read_signer(text: str) -> tuple[str, set[str]]:
     name, _, roles = text.partition("=")
     if not roles:
-        raise ArgumentTypeError("write it like alice=engineering")
+        raise ArgumentTypeError("expected NAME=ROLE, such as alice=engineering")
     return read_name(name), set(map(read_name, roles.split(",")))
 
 
 def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) -> None:
     screen, directory = Screen(sys.stdout), settings.directory
-    screen.say(
-        Severity.FACT,
-        f"The coordinator of {settings.organisation} is set up in {shell_quote(str(directory.path))}",
-    )
+    name, path = settings.organisation, shell_quote(str(directory.path))
+    screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
     if all(map(is_loopback, settings.address.split(","))):
-        screen.say(
-            Severity.WARNING, "Only this machine reaches it. Colleagues elsewhere need another --address."
-        )
+        screen.say(Severity.WARNING, LOOPBACK_WARNING)
     screen.line()
-    screen.line(f"Send each founder their line. {SECRET_WARNING}")
+    screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
     draw_invitations(screen, invitations.values())
     screen.line()
-    screen.command("Before they join, run it:", directory.command("coordinator run"))
+    screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Invitations to the coordinator of a directory, and how they are shown."""
+"""Creates and prints invitations for the operator's commands."""
 
 from collections.abc import Iterable
 from datetime import UTC, datetime
@@ -14,7 +14,10 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 
-SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."
+INVITATION_LIMITS: Final = f"works once and expires in {INVITATION_LIFETIME.days} days"
+LOOPBACK_WARNING: Final = (
+    "This address is reachable only from this computer. For remote signers, use a different --address."
+)
 
 
 def invite_all(
@@ -25,6 +28,7 @@ def invite_all(
     auditor: bool = False,
     page: str | None = None,
 ) -> dict[str, Invitation]:
+    """Create and store an invitation for each name. For a passkey, ``page`` is the approval page's origin."""
     fingerprint = _fingerprint(settings)
     return {
         name: invite(
@@ -41,8 +45,11 @@ def invite_all(
     }
 
 
-def direct_members(settings: CoordinatorSettings, names: Iterable[str]) -> dict[str, Invitation]:
-    """Return lines that only say where the coordinator is.  No code is kept, so they admit nobody."""
+def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]) -> dict[str, Invitation]:
+    """Return invitations that only give members the coordinator's address.
+
+    Their secrets are not registered in the database, so they cannot be used to enroll.
+    """
     fingerprint = _fingerprint(settings)
     return {
         name: Invitation(
@@ -53,15 +60,17 @@ def direct_members(settings: CoordinatorSettings, names: Iterable[str]) -> dict[
 
 
 def address_for_jobs(settings: CoordinatorSettings) -> str:
+    """Return the value that CI jobs pass to ``--as-job``: the address, and any certificate fingerprint."""
     return f"{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
 
 
 def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
+    """Print the ``quorumseal join`` command for each invitation."""
     for invitation in invitations:
         screen.command("", f"quorumseal join {shell_quote(str(invitation))}")
 
 
 def _fingerprint(settings: CoordinatorSettings) -> bytes:
-    """An authority's certificate is renewed, so agents must not pin it."""
+    """Return the fingerprint for agents to pin. It is empty for a CA-issued certificate, which can change."""
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     return certificate_fingerprint(tls.certificate) if tls.is_self_signed else b""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator invite``."""
+"""The ``quorumseal coordinator invite`` command, which creates or withdraws an invitation."""
 
 import sys
 from argparse import ArgumentParser
@@ -7,8 +7,8 @@ from contextlib import closing
 from typing import Final
 
 from coordinator.membership.operations import withdraw
-from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
-from coordinator.server.bootstrap import offer_founding
+from coordinator.operator.invitations import INVITATION_LIMITS, draw_invitations, invite_all
+from coordinator.server.bootstrap import store_first_policy_draft
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     POLICY_FILE,
@@ -27,10 +27,11 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Print the command by which a newcomer or an auditor joins. It replaces their
-earlier invitation, and the coordinator may run meanwhile.
+Invite a new signer or an auditor, and print the command that they run to join.
+This replaces any earlier invitation for them. The coordinator can keep running.
 
-Whoever joins can read the log. Only the root can give them a role."""
+Anyone who joins can read the log. Only the policy administrators can give them
+a role."""
 
 
 class Options(CommandOptions, DataDirOption):
@@ -43,11 +44,11 @@ class Options(CommandOptions, DataDirOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("name", metavar="NAME", type=read_name, help="as the policy will name them")
-    how = parser.add_mutually_exclusive_group()
-    how.add_argument("--auditor", action="store_true", help="they only read, and need no signing key")
-    how.add_argument("--phone", action="store_true", help="they approve with a passkey, and install nothing")
-    how.add_argument("--withdraw", action="store_true", help="end their invitation, and what it has let in")
+    parser.add_argument("name", metavar="NAME", type=read_name, help="the name to use for them in the policy")
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument("--auditor", action="store_true", help="invite a read-only member with no signing key")
+    kind.add_argument("--phone", action="store_true", help="invite a signer who approves with a passkey")
+    kind.add_argument("--withdraw", action="store_true", help="cancel the invitation and any pending keys")
     add_directory_option(parser)
 
 
@@ -67,24 +68,24 @@ def run(options: Options) -> int:
 def _invite(
     settings: CoordinatorSettings, storage: Storage, name: str, *, auditor: bool, as_json: bool
 ) -> None:
-    is_founded = check_database(settings, storage) is not None
+    is_created = check_database(settings, storage) is not None
     with storage.writing() as transaction:
-        if not is_founded and (name in offer_founding(transaction, settings)) == auditor:
-            raise _not_before_founding(settings, name, auditor=auditor)
+        if not is_created and (name in store_first_policy_draft(transaction, settings)) == auditor:
+            raise _initial_setup_error(settings, name, auditor=auditor)
         invitations = invite_all(transaction, settings, [name], auditor=auditor)
     if as_json:
         print_json({"done": True, "invitation": str(invitations[name])})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"{name} is invited to {settings.organisation}{', to read its log' * auditor}.")
-    screen.line(f"Send them this line. {SECRET_WARNING}")
+    screen.say(Severity.FACT, f"Invited {name} to {settings.organisation}{' as an auditor' * auditor}.")
+    screen.line(f"Send them this invitation privately. It {INVITATION_LIMITS}.")
     draw_invitations(screen, invitations.values())
 
 
 def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
     if check_database(settings, storage) is None:
-        reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
-        raise UserFacingError("usage.arguments", reason, "Invite phones after the founding.")
+        reason = f"{settings.organisation} has not been created yet, and initial signers cannot use a phone"
+        raise UserFacingError("usage.arguments", reason, "Use --phone after the initial setup is complete.")
     inviter = PASSKEY_INVITER.load()
     page = inviter.read_page(settings.directory.settings_file)
     with storage.writing() as transaction:
@@ -92,15 +93,15 @@ def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, 
     inviter.show_invitation(invitations[name], page, as_json=as_json)
 
 
-def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:
+def _initial_setup_error(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:
     if auditor:
-        return UserFacingError(
-            "usage.arguments", f"{name} is a founder, not an auditor", "Leave out --auditor."
-        )
+        reason = f"{name} is an initial signer, so they cannot be invited as an auditor"
+        return UserFacingError("usage.arguments", reason, "Run the command again without --auditor.")
+    policy_file = shell_quote(str(settings.directory.path / POLICY_FILE))
     return UserFacingError(
         "usage.arguments",
-        f"{settings.organisation} is not founded yet, and {name} is no founder",
-        f"Wait for the founding; or add them to {shell_quote(str(settings.directory.path / POLICY_FILE))}, and:",
+        f"{settings.organisation} has not been created yet, and {name} is not one of its initial signers",
+        f"Wait until the initial setup is complete, or add {name} to {policy_file}. Then run:",
         command=f"quorumseal coordinator invite {name}",
     )
 
@@ -108,11 +109,13 @@ def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: b
 def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
     with storage.writing() as transaction:
         if not withdraw(transaction, name):
-            next_step = f"If the policy lists their keys, two members stop those: quorumseal key block {name}"
+            next_step = (
+                f'To block keys that are in the policy, members can run "quorumseal key block {name}".'
+            )
             raise UserFacingError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
     if as_json:
         print_json({"done": True})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"The invitation of {name} is withdrawn.")
-    screen.add("Keys that came by it are refused, unless the policy lists them.")
+    screen.say(Severity.FACT, f"Withdrew the invitation for {name}.")
+    screen.add("Keys that were enrolled with this invitation are now rejected, unless the policy lists them.")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two changes that an operator proposes to the root: another key for the log, and a new log."""
+"""Drafts the two changes that an operator can propose to the administrators: a new log key or a new log."""
 
 import os
 from datetime import UTC, datetime
@@ -17,19 +17,25 @@ from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 
 
 def make_log_key(settings: CoordinatorSettings) -> str:
-    """Make a key in the directory, and return its name.  No name comes twice: a running coordinator knows it."""
+    """Generate a log key in the data directory, and return its file name.
+
+    The name has a random part, because a running coordinator caches keys by name and would not reload a name
+    that was reused.
+    """
     name = f"log-{datetime.now(UTC):%Y-%m-%d}-{os.urandom(2).hex()}.key"
     locked_by = settings.passphrase_file
     create_key_file(
         settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
     )
-    if os.geteuid() == 0:  # a service runs as a user of its own, and has to read what root has made
+    # The service runs as an unprivileged user, which must be able to read files that root created.
+    if os.geteuid() == 0:
         directory = settings.directory.path.stat()
         os.chown(settings.source_of(name), directory.st_uid, directory.st_gid, follow_symlinks=False)
     return name
 
 
 def propose_log(storage: Storage, key: Key, *, origin: str) -> None:
+    """Store an unsigned proposal to use ``key`` as the log key. A changed ``origin`` starts a new log."""
     at = truncate_to_milliseconds(datetime.now(UTC))
     with storage.writing() as transaction:
         if (head := load_head(transaction)) is None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A new coordinator's directory: where it is reached, its keys and its settings."""
+"""Creates a coordinator's data directory, including its log key, TLS certificate, and settings file."""
 
 import os
 import shutil
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import parse_qs, urlsplit
 
-from coordinator.membership.store import load_papers
+from coordinator.membership.store import load_membership
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.addresses import (
     DEFAULT_PORT,
@@ -45,24 +45,26 @@ _DATABASE: Final = "coordinator.db"
 _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"
 _OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\
-# The operator's manual explains each setting.  Paths begin in this directory.
+# Settings for the Quorumseal coordinator. The operator's manual explains each setting.
+# Relative paths are relative to this directory.
 {organization}
-{address}  # where agents reach it; invitations name it
+{address}  # The address that agents connect to. It is included in invitations.
 {listen}
 {database}
-{publish_to}  # bundles and status.json go there
+{publish_to}  # The directory where bundles and status.json are written.
 
 {log_key}
-{passphrase_file}{high_water_mark}  # best on another disk, and in no backup
+{passphrase_file}{high_water_mark}  # Detects rollbacks. Keep it on another disk, and out of backups.
 {tls_certificate}
 {tls_key}
 
+# To serve Prometheus metrics, uncomment this line:
 # metrics = "127.0.0.1:7444"
 """
 
 
 class DataDirOptions(Frozen):
-    """The options of a new directory.  None takes the default."""
+    """The settings that were requested for a new data directory. None selects the default."""
 
     address: str | None
     listen: str | None
@@ -82,22 +84,27 @@ class LayoutOptions:
 
 
 def add_layout_options(parser: ArgumentParser) -> None:
+    """Add the options that configure a new data directory, which ``init`` and ``restore`` share."""
     parser.add_argument(
         "--address",
         metavar="HOST:PORT",
         type=_read_address,
-        help=f"where colleagues reach it; the port is {DEFAULT_PORT} if left out",
+        help=f"the address that agents connect to (default port: {DEFAULT_PORT})",
     )
     parser.add_argument(
-        "--listen", metavar="HOST:PORT", type=_read_listen, help="default: the address's port"
+        "--listen", metavar="HOST:PORT", type=_read_listen, help="where to listen (default: --address's port)"
     )
     parser.add_argument(
-        "--database", metavar="URL", type=_read_database, help="postgresql://USER@HOST/NAME; default: a file"
+        "--database", metavar="URL", type=_read_database, help="postgresql://USER@HOST/NAME (default: SQLite)"
     )
     parser.add_argument(
-        "--publish-to", metavar="DIR", help="where bundles go; default: published/ in its directory"
+        "--publish-to",
+        metavar="DIR",
+        help="where to write bundles (default: published/ in the data directory)",
     )
-    parser.add_argument("--passphrase-file", metavar="FILE", help="lock the log's key with this passphrase")
+    parser.add_argument(
+        "--passphrase-file", metavar="FILE", help="encrypt the log key with the passphrase in this file"
+    )
 
 
 def read_layout(options: LayoutOptions) -> DataDirOptions:
@@ -114,15 +121,16 @@ def read_layout(options: LayoutOptions) -> DataDirOptions:
 def making_directory(
     directory: DataDirectory, organisation: str, layout: DataDirOptions
 ) -> Iterator[CoordinatorSettings]:
-    """Make keys and settings, and yield them.  If the caller fails, all that was made is removed."""
+    """Create the keys and the settings file, and yield the settings. If the block fails, delete the files."""
     address, listen = _choose_addresses(layout)
     if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
-        reason = f"{shell_quote(str(directory.path / taken[0]))} is there already, and nothing is overwritten"
-        raise UserFacingError("usage.exists", reason, "Name another directory with --data-dir.")
+        reason = f"{shell_quote(str(directory.path / taken[0]))} already exists, and will not be overwritten"
+        raise UserFacingError("usage.exists", reason, "Specify a different directory with --data-dir.")
     is_new = not os.path.lexists(directory.path)
     try:
         _make_private_directory(directory.path)
-        # The first file is the claim: of two commands at once, the loser must not clear the winner's directory.
+        # Creating this file claims the directory. If two commands race, the command that fails here must not
+        # delete the other command's files.
         write_new_file(
             directory, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode()
         )
@@ -148,22 +156,21 @@ def making_directory(
 
 
 def open_unused_database(settings: CoordinatorSettings) -> Storage:
-    """Refuse one that has a log, or that another directory is founding in."""
+    """Open or create the database. Reject it if it has a log, or if another setup has started in it."""
     storage = Storage(settings.database, settings.organisation, create=True)
     with ExitStack() as unless_returned:
         unless_returned.callback(storage.close)
         with storage.reading() as transaction:
-            if transaction.size or load_papers(transaction).founding is not None:
-                reason = f"Another coordinator of {settings.organisation} uses that database"
-                next_step = (
-                    "Name an empty one. For a standby, copy the first coordinator's directory instead."
-                )
+            if transaction.size or load_membership(transaction).bootstrap is not None:
+                reason = f"Another coordinator for {settings.organisation} already uses that database"
+                next_step = "Use an empty database. For a standby, copy the existing data directory instead."
                 raise UserFacingError("usage.exists", reason, next_step)
         unless_returned.pop_all()
     return storage
 
 
 def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
+    """Create a private file in the data directory. Fail if the file already exists."""
     with write_private_file(str(directory.path / name), replace=False) as file:
         file.write(data)
 
@@ -172,8 +179,8 @@ def _make_private_directory(path: Path) -> None:
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
-        reason = f"Nothing can be written in {shell_quote(str(path))}: {error.strerror}"
-        next_step = "Mend that, or name another directory with --data-dir."
+        reason = f"Cannot write to {shell_quote(str(path))}: {error.strerror}"
+        next_step = "Fix the problem, or specify a different directory with --data-dir."
         raise UserFacingError("usage.file", reason, next_step) from None
 
 
@@ -197,41 +204,42 @@ def _settings_text(organisation: str, address: str, listen: str, layout: DataDir
 
 
 def _choose_addresses(layout: DataDirOptions) -> tuple[str, str]:
-    """Return address and listen.  Nothing is guessed: without either, it serves this machine alone."""
+    """Return the ``address`` and ``listen`` settings. By default, only this computer can connect."""
     first = (layout.address or f"127.0.0.1:{DEFAULT_PORT}").split(",")[0]
     listen = layout.listen or (first if is_loopback(first) else f"0.0.0.0:{port_of(first)}")
     if layout.address is None and host_of(listen) in LOOPBACK_BY_WILDCARD:
-        next_step = "Add its name, such as --address coordinator.acme.example"
-        raise UserFacingError("usage.arguments", "Invitations must say where the coordinator is", next_step)
+        reason = "Invitations need the coordinator's public address, but --address was not specified"
+        raise UserFacingError("usage.arguments", reason, "Add it, as in --address coordinator.acme.example.")
     if port_of(listen) == 0:
         if layout.address is not None:
-            raise UserFacingError("usage.arguments", "--address needs a fixed port", "Give --listen one.")
+            reason = "--address cannot be used when --listen has port 0"
+            raise UserFacingError("usage.arguments", reason, "Specify a fixed port in --listen.")
         try:
             listen = with_port(listen, find_free_port(listen))
         except OSError as error:
-            reason = f"Nothing can listen on {listen}: {error.strerror}"
-            raise UserFacingError("usage.arguments", reason, "Name an address of this machine.") from None
+            reason = f"Cannot listen on {listen}: {error.strerror}"
+            raise UserFacingError("usage.arguments", reason, "Use an address of this computer.") from None
     return layout.address or listen, listen
 
 
 def _read_address(text: str) -> str:
-    whole = ",".join(each if is_address(each) else f"{each}:{DEFAULT_PORT}" for each in text.split(","))
+    whole = ",".join(part if is_address(part) else f"{part}:{DEFAULT_PORT}" for part in text.split(","))
     if not are_reachable(whole):
-        raise ArgumentTypeError(f"write it like coordinator.acme.example:{DEFAULT_PORT}")
+        raise ArgumentTypeError(f"expected an address such as coordinator.acme.example:{DEFAULT_PORT}")
     return whole
 
 
 def _read_listen(text: str) -> str:
     if not is_address(text):
-        raise ArgumentTypeError(f"write it like 0.0.0.0:{DEFAULT_PORT}")
+        raise ArgumentTypeError(f"expected an address such as 0.0.0.0:{DEFAULT_PORT}")
     return text
 
 
 def _read_database(text: str) -> str:
     try:
         url = urlsplit(text)
-    except ValueError:  # argparse would repeat the text, which may hold a password
-        raise ArgumentTypeError("write it like postgresql://USER@HOST/NAME") from None
+    except ValueError:  # For a ValueError, argparse would print the text, which may contain a password.
+        raise ArgumentTypeError("expected a URL such as postgresql://USER@HOST/NAME") from None
     if url.password or "password" in parse_qs(url.query):
-        raise ArgumentTypeError("other users can see arguments, so put the password into ~/.pgpass")
+        raise ArgumentTypeError("put the password in ~/.pgpass, because other users can see the command line")
     return locate_database(text, Path())

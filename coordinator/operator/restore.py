@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From a file to a database: a backup replaces it, and an agent's copy of the log adds to it."""
+"""Restores the database from files. A backup replaces the database, and a log export adds entries to it."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing
@@ -26,37 +26,42 @@ from quorumseal.wire.transport import LogPage
 
 
 class RestoreResult(Frozen):
-    """What the database holds now."""
+    """The state of the database after a restore."""
 
     head: LogHead | None
     former: str | None = None
-    """Where a replaced database was put."""
+    """Where the previous database was moved, if it was replaced."""
 
     @property
     def entries(self) -> int:
         return 0 if self.head is None else self.head.state.size
 
     def require_state(self) -> LogState:
+        """Return the log state, or raise an error if the restored database has an empty log."""
         if self.head is None:
-            raise UserFacingError(
-                "backup.unusable", "That backup is from before the founding", "Name another."
-            )
+            reason = "That backup was made before the organization was created"
+            raise UserFacingError("backup.unusable", reason, "Use a newer backup.")
         return self.head.state
 
 
 def find_organization(files: Sequence[Path]) -> str:
-    """Return whose log the files hold, by their own word."""
+    """Return the organization that the files claim to belong to. They can include at most one backup."""
     organisation, *others = dict.fromkeys(map(_organization_of, files))
     if others:
-        reason = f"These files have the logs of {organisation} and of {others[0]}"
-        raise UserFacingError("usage.arguments", reason, "Name only those of one organization.")
+        reason = f"These files belong to different organizations: {organisation} and {others[0]}"
+        raise UserFacingError("usage.arguments", reason, "Specify the files of only one organization.")
     if sum(map(is_backup, files)) > 1:
-        raise UserFacingError("usage.arguments", "Only one backup can be restored", "Name the newest one.")
+        raise UserFacingError("usage.arguments", "Only one backup can be restored", "Specify the newest one.")
     return organisation
 
 
 def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> RestoreResult:
-    """Without ``has_key``, nothing shows that the log is the true one: the root's members will know."""
+    """Restore the backup among ``files``, if there is one, and then import each log export.
+
+    If ``has_key`` is true, an imported log must be signed with one of this coordinator's log keys. Otherwise,
+    nothing here proves that the log is authentic, and the policy administrators must confirm it when they
+    sign the proposal for a new log.
+    """
     former = None
     for backup in filter(is_backup, files):
         check_stopped(settings)
@@ -66,7 +71,7 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
             raise other_log_key(settings)
 
-    # The longest first: a shorter one may end under a key of the log that has been replaced since.
+    # Import the longest export first, because a shorter export may end before the log key was rotated.
     lengths = {path: _count_entries(path) for path in files if not is_backup(path)}
     for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
         with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
@@ -77,47 +82,47 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
 
 
 def continue_without(storage: Storage, names: Sequence[str]) -> None:
-    """Stop waiting for these witnesses.  Nothing changes unless the database waits for all of them."""
+    """Stop waiting for these witnesses. Fail without any change if one of them is not being waited for."""
     with storage.writing() as transaction:
         awaited = list_awaited(transaction, load_head(transaction))
         for name in names:
             if name not in awaited:
                 raise UserFacingError(
                     "usage.arguments",
-                    f"--without names {shell_quote(name)}, but the database waits for "
+                    f"--without specifies {shell_quote(name)}, but the coordinator is waiting for "
                     f"{names_text(awaited) if awaited else 'no witness'}",
-                    "Name only witnesses that have not answered. This command lists them:",
+                    "Specify only witnesses that have not connected since the restore. To list them:",
                     command="quorumseal coordinator restore",
                 )
             excuse_witness(transaction, name)
 
 
 def is_stopped(settings: CoordinatorSettings) -> bool:
+    """Return whether this data directory's coordinator is not running."""
     try:
         return fetch_health(settings) is None
-    except TimeoutError:  # it runs, and hangs
+    except TimeoutError:  # The coordinator is running, but is not responding.
         return False
 
 
 def check_stopped(settings: CoordinatorSettings) -> None:
+    """Raise an error if this data directory's coordinator is running."""
     if not is_stopped(settings):
-        next_step = "Stop it and its standbys, and run this again."
-        raise UserFacingError(
-            "coordinator.running", "Nothing was changed: the coordinator still runs", next_step
-        )
+        reason = "Nothing was changed, because the coordinator is still running"
+        next_step = "Stop the coordinator and its standbys, and run this command again."
+        raise UserFacingError("coordinator.running", reason, next_step)
 
 
 def _organization_of(file: Path) -> str:
     with open_plain_file(str(file)):
-        pass  # says why it cannot be read
+        pass  # Opening the file raises a specific error if it cannot be read.
     if is_backup(file):
         return examine_backup(file, None)[0]
     if is_transfer_file(str(file)):
         return organization_in(read_transfer_file(str(file)))
-    reason = f"{shell_quote(str(file))} is neither a backup nor a copy of the log"
-    raise UserFacingError(
-        "backup.unusable", reason, "Any member makes one:", command="quorumseal fetch --log FILE"
-    )
+    reason = f"{shell_quote(str(file))} is neither a backup nor a log export"
+    next_step = "To export the log, any member can run:"
+    raise UserFacingError("backup.unusable", reason, next_step, command="quorumseal fetch --log FILE")
 
 
 def _count_entries(copy: Path) -> int:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator restore``."""
+"""The ``quorumseal coordinator restore`` command, which recovers the log or proposes a new log."""
 
 import os
 import sys
@@ -11,7 +11,7 @@ from typing import Final
 
 from coordinator.log.backup import abandon_database
 from coordinator.log.rollback_detector import list_awaited
-from coordinator.operator.invitations import direct_members, draw_invitations
+from coordinator.operator.invitations import LOOPBACK_WARNING, draw_invitations, make_address_invitations
 from coordinator.operator.log_proposals import make_log_key, propose_log
 from coordinator.operator.new_data_dir import (
     DataDirOptions,
@@ -63,26 +63,30 @@ from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
+Restore the log from a backup, or from a log export that any member can make
+with "quorumseal fetch --log FILE".
 
-A backup replaces the database, which is put aside; stop the coordinator
-first. Each copy adds the entries that the database lacks. With --database,
-the log moves there, and the settings name it.
+A backup replaces the database, so stop the coordinator first. The previous
+database is kept. A log export adds the entries that are missing from the
+database. With --database, the log is restored to that database, and the
+settings are updated to use it.
 
-A restored database answers only reads until every witness has confirmed that
-it has no newer entries. Without FILE, this command lists the witnesses that
-have not answered. It fails if the database lacks a policy or an outcome that
-is in the published status.json, and the coordinator then writes nothing. For
---new-log and --without, download that file and name it as a FILE, because the
-one in publish_to may be outdated.
+A restored database is read-only until every witness has confirmed that it has
+no newer entries. Without FILE, this command lists the witnesses that have not
+yet done so. If the published status.json contains a policy or an outcome that
+is missing from the database, this command fails and the coordinator stops
+writing. For --new-log and --without, download status.json and specify it as a
+FILE, because the copy in the publish_to directory may be outdated.
 
-If a witness cannot be reached, or the log's key or its last entries are lost
-for good, --new-log proposes a new log to the root. Name every member's copy:
-what none of them has is lost. It makes the directory if there is none; the other
-options are for that case."""
+If a witness is unreachable, or if the log key or the newest entries are
+permanently lost, use --new-log to propose a new log to the policy
+administrators. Specify every member's log export, because entries that are in
+none of the files are lost. If the data directory does not exist, --new-log
+creates it. --address, --listen, --publish-to, and --passphrase-file apply only
+in that case."""
 _RISK: Final = (
-    "Entries that only an absent witness has are lost. If there are any, the coordinator stops "
-    "when that witness returns, until the root starts a new log."
+    "Any entries that only the absent witness has are lost. If such entries exist, the coordinator stops "
+    "writing when that witness returns, until the policy administrators start a new log."
 )
 
 
@@ -96,15 +100,15 @@ class Options(CommandOptions, DataDirOption, LayoutOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, agents' copies, or status.json")
+    parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, log exports, or status.json")
     choice = parser.add_mutually_exclusive_group()
-    choice.add_argument("--new-log", action="store_true", help="go on in a new log, with a new key")
+    choice.add_argument("--new-log", action="store_true", help="propose a new log with a new log key")
     choice.add_argument(
         "--without",
         action="append",
         default=[],
         metavar="NAME",
-        help="stop waiting for this witness; if it has newer entries, its return stops the coordinator",
+        help="stop waiting for this witness; if it later returns with newer entries, writing stops",
     )
     parser.add_argument(
         "--no-status",
@@ -124,8 +128,8 @@ def run(options: Options) -> int:
         elif has_settings and layout.database is None:
             organisation = read_settings(directory).organisation
         else:
-            reason = "A new directory or database needs a backup or a copy of the log, and none was named"
-            next_step = "Name one as FILE, or name the coordinator's existing directory with --data-dir."
+            reason = "A new data directory or database needs a backup or a log export, but none was specified"
+            next_step = "Specify one as FILE, or select the existing data directory with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(options, files)
         if has_settings:
@@ -146,30 +150,30 @@ def run(options: Options) -> int:
             named = " ".join(map(shell_quote, _with_status_file(files)))
             raise UserFacingError(
                 "usage.settings",
-                f"{shell_quote(str(directory.path))} has no settings, and no key for the log",
-                "Put your copy of its settings and keys back. If those are lost for good:",
+                f"{shell_quote(str(directory.path))} does not contain the coordinator's settings and log key",
+                "Copy the settings and keys back into it. If they are permanently lost, propose a new log:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return ExitCode.DONE
 
 
 def _require_status_file(options: Options, files: Sequence[Path]) -> None:
-    """Refuse to give up entries unless the operator names the status file, or explicitly does without it."""
+    """Require the published status file, or ``--no-status``, for any option that can discard log entries."""
     if not (options.new_log or options.without) or options.no_status or any(map(is_status_file, files)):
         return
-    words = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
+    arguments = [*_with_status_file(files), *(["--new-log"] if options.new_log else [])]
     given = [
         *(("--without", name) for name in options.without),
         *(("--address", options.address), ("--listen", options.listen), ("--database", options.database)),
         *(("--publish-to", options.publish_to), ("--passphrase-file", options.passphrase_file)),
     ]
-    words += [word for option, value in given if value for word in (option, value)]
+    arguments += [argument for option, value in given if value for argument in (option, value)]
     raise UserFacingError(
         "usage.arguments",
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
-        "If you cannot get that file, add --no-status. Otherwise, download it from where consumers get it, "
-        "save it in this directory, and run:",
-        command=f"quorumseal coordinator restore {' '.join(map(shell_quote, words))}",
+        "If you cannot get that file, add --no-status. Otherwise, download it from where your users get it, "
+        "save it in the current directory, and run:",
+        command=f"quorumseal coordinator restore {' '.join(map(shell_quote, arguments))}",
     )
 
 
@@ -186,19 +190,16 @@ def _choose_settings(
 ) -> CoordinatorSettings:
     settings = read_settings(directory)
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
-        reason = (
-            f"{shell_quote(str(directory.settings_file))} is there already, so only --database can be changed"
-        )
-        raise UserFacingError(
-            "usage.arguments", reason, "Edit that file, or name a new directory with --data-dir."
-        )
+        file = shell_quote(str(directory.settings_file))
+        reason = f"{file} already exists, so --database is the only setting that this command can change"
+        next_step = "Edit that file, or specify a new directory with --data-dir."
+        raise UserFacingError("usage.arguments", reason, next_step)
     if organisation != settings.organisation:
         reason = (
-            f"That file has the log of {organisation}, and this is the coordinator of {settings.organisation}"
+            f"That file has the log of {organisation}, but this coordinator serves {settings.organisation}"
         )
-        raise UserFacingError(
-            "coordinator.other_organization", reason, "Name another file, or another directory."
-        )
+        next_step = "Specify a different file, or a different directory with --data-dir."
+        raise UserFacingError("coordinator.other_organization", reason, next_step)
     if layout.database in (None, settings.database):
         return settings
     check_stopped(settings)
@@ -218,16 +219,19 @@ def _restore_in_place(
 def _begin_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, no_status: bool
 ) -> tuple[CoordinatorSettings, RestoreResult]:
-    """The high-water mark stays: it holds until the root has given up what the old log lacks."""
+    """Restore the files and propose a new log, in an existing data directory.
+
+    The high-water mark is kept, so it still protects the old log until the administrators accept the loss.
+    """
     check_stopped(settings)
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     with _explaining(restored, "no new log was proposed"):
         if error := compare_with_published(settings, files, forget_earlier=no_status):
             raise error
-    # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
-    kept = [each for each in settings.log_key if not settings.is_missing(each)]
-    change_setting(settings.directory, "log_key", [*kept, make_log_key(settings)])
+    # Keep the old key if it still exists, because the administrators may prefer to wait for the lost entries.
+    existing_keys = [log_key for log_key in settings.log_key if not settings.is_missing(log_key)]
+    change_setting(settings.directory, "log_key", [*existing_keys, make_log_key(settings)])
     settings = read_settings(settings.directory)
     _propose_new_log(settings)
     return settings, restored
@@ -264,11 +268,11 @@ def _propose_new_log(settings: CoordinatorSettings) -> None:
 
 @contextmanager
 def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
-    """Add to an error that the database was restored nevertheless."""
+    """Add a note to any error in the block, saying that the database has already been restored."""
     try:
         yield
     except UserFacingError as error:
-        error.lead = f"{_entries_text(restored)} restored, but {consequence}"
+        error.lead = f"The database has {_entries_text(restored)} after the restore, but {consequence}"
         error.warnings += _former_text(restored)
         raise
 
@@ -283,7 +287,7 @@ def _continue_log(
 ) -> None:
     restored = _restore_in_place(settings, files)
     with (
-        _explaining(restored, "the coordinator cannot go on"),
+        _explaining(restored, "the coordinator cannot continue"),
         closing(Storage(settings.database, settings.organisation)) as storage,
     ):
         if error := compare_with_published(settings, files, forget_earlier=no_status):
@@ -297,7 +301,8 @@ def _continue_log(
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
     screen, directory = Screen(sys.stdout), settings.directory
-    screen.say(Severity.FACT, f"{_entries_text(restored)} in {shell_quote(address_of(settings.database))}.")
+    database = shell_quote(address_of(settings.database))
+    screen.say(Severity.FACT, f"The database {database} now has {_entries_text(restored)}.")
     for text in _former_text(restored):
         screen.add(text)
     if without:
@@ -306,29 +311,28 @@ def _continue_log(
     if awaited:
         _draw_wait(screen, directory, awaited)
     if is_stopped(settings):
-        screen.command("Start it:", directory.command("coordinator run"))
+        screen.command("To start the coordinator:", directory.command("coordinator run"))
     else:
-        screen.command("See that it goes on:", directory.command("doctor"))
+        screen.command("To check that the coordinator has resumed:", directory.command("doctor"))
 
 
 def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str]) -> None:
-    screen.say(
-        Severity.WAITING, f"These witnesses have not answered: {names_text(awaited, limit=len(awaited))}."
-    )
+    names = names_text(awaited, limit=len(awaited))
+    screen.say(Severity.WAITING, f"These witnesses have not connected since the restore: {names}.")
     screen.add(
-        "Until they have, the coordinator answers only reads. While it runs, a witness answers "
-        "by running any command, such as quorumseal list."
+        "The coordinator is read-only until they do. Once it is running, ask each witness to run any "
+        'command that connects to it, such as "quorumseal list".'
     )
     screen.line()
     screen.command(
-        "If a witness cannot be reached, download the status.json that consumers get into this directory, "
-        "stop the coordinator, and propose a new log to the root:",
+        "If a witness is unreachable, download the published status.json to the current directory, stop "
+        "the coordinator, and propose a new log to the policy administrators:",
         directory.command("coordinator restore status.json --new-log"),
     )
-    # Naming one of several witnesses here would suggest giving up on that one.
+    # If several witnesses are missing, naming one here would suggest giving up on that particular witness.
     name = shell_quote(awaited[0]) if len(awaited) == 1 else "NAME"
     screen.command(
-        f"If the root cannot be reached either, continue without that witness. {_RISK}",
+        f"If the administrators are also unreachable, you can continue without the witness. {_RISK}",
         directory.command(f"coordinator restore status.json --without {name}"),
     )
     screen.line()
@@ -338,8 +342,8 @@ def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
     if not any(map(is_status_file, files)):
         screen.say(
             Severity.WARNING,
-            "You did not name the published status.json, so a lost revocation could go unnoticed. "
-            "If you can download that file, repeat this command and name it too.",
+            "You did not specify the published status.json, so a lost revocation could go unnoticed. "
+            "If you can download that file, run this command again and include it.",
         )
 
 
@@ -347,7 +351,7 @@ def _report_new_log(
     settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
 ) -> None:
     state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
-    lines = direct_members(settings, (key.name for key in agent_keys_of(state.policy)))
+    lines = make_address_invitations(settings, (key.name for key in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(invitation) for name, invitation in lines.items()}
         print_json({**_restored_json(settings, restored, files), "proposed": key, "invitations": invitations})
@@ -355,34 +359,33 @@ def _report_new_log(
     screen = Screen(sys.stdout)
     screen.say(
         Severity.WAITING,
-        f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}.",
+        f"Proposed a new log for {settings.organisation}. It must be approved by {root_text(state.root)}.",
     )
-    screen.say(
-        Severity.WARNING, f"Whatever happened after {time_text(state.witness_state.at)} is given up with it."
-    )
-    screen.add("If a member's copy is missing, run this again with it before anybody signs.")
-    screen.add("Requests that were open must be made again in the new log.")
+    last_entry_at = time_text(state.witness_state.at)
+    screen.say(Severity.WARNING, f"The new log discards everything that happened after {last_entry_at}.")
+    screen.add("If you left out a member's log export, run this command again with it before anyone signs.")
+    screen.add("Requests that were open must be submitted again in the new log.")
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):
-        screen.say(
-            Severity.WARNING, "Only this machine reaches it. For members elsewhere, it needs --address."
-        )
+        screen.say(Severity.WARNING, LOOPBACK_WARNING)
     screen.line()
-    screen.line("Send each member their line. It moves their agent here, and shows what to sign.")
+    screen.line(
+        "Send each member their command. It points their agent to this server and shows what to sign."
+    )
     draw_invitations(screen, lines.values())
-    screen.command("Read the log's new key to them:", key)
+    screen.command("Read the new log key's fingerprint to them:", key)
     screen.line()
-    screen.command("Before they do, run it:", settings.directory.command("coordinator run"))
+    screen.command("Start the coordinator before they join:", settings.directory.command("coordinator run"))
 
 
 def _entries_text(restored: RestoreResult) -> str:
-    return count_text(restored.entries, "entry is", "entries are")
+    return count_text(restored.entries, "log entry", "log entries")
 
 
 def _former_text(restored: RestoreResult) -> tuple[str, ...]:
-    return (f"The former database is kept in {restored.former}.",) if restored.former else ()
+    return (f"The previous database was moved to {restored.former}.",) if restored.former else ()
 
 
 def _restored_json(

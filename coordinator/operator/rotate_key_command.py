@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator rotate-key``."""
+"""The ``quorumseal coordinator rotate-key`` command, which replaces the log key in two steps."""
 
 import sys
 from argparse import ArgumentParser
@@ -30,10 +30,11 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Replace the key that signs the log. The coordinator may run meanwhile.
+Replace the key that signs the log. The coordinator can keep running.
 
-The first run makes a key, and proposes it to the root. Once the root has
-signed, the new key signs, and a second run takes the old one out of use."""
+Run this command twice. The first run generates a key and proposes it to the
+policy administrators. Once they have signed the proposal, the coordinator uses
+the new key, and the second run removes the old key from the settings."""
 
 
 class Options(CommandOptions, DataDirOption):
@@ -44,7 +45,7 @@ class Options(CommandOptions, DataDirOption):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "--key", metavar="SOURCE", help="take this Ed25519 key: a file, or ssh-agent:SHA256:…"
+        "--key", metavar="SOURCE", help="use this existing Ed25519 key: a file, or ssh-agent:SHA256:…"
     )
     add_directory_option(parser)
 
@@ -55,8 +56,8 @@ def run(options: Options) -> int:
         with closing(Storage(settings.database, settings.organisation)) as storage:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
-                reason = "The root has not yet signed the first policy of this log"
-                raise UserFacingError("coordinator.not_founded", reason, "Run this again once it has.")
+                reason = "The policy administrators have not yet signed the first policy of this log"
+                raise UserFacingError("coordinator.not_founded", reason, "Try again after they have signed.")
             if len(keys) > 1 and keys[-1] == state.policy.log.key and options.key is None:
                 _retire(settings, as_json=options.json)
             else:
@@ -67,42 +68,39 @@ def run(options: Options) -> int:
 def _propose(
     settings: CoordinatorSettings, storage: Storage, state: LogState, given: str | None, *, as_json: bool
 ) -> None:
-    """A run after the first proposes the same key again: another policy may have come in between."""
+    """Propose a new log key. A repeated run reuses the key, in case a policy change voided the proposal."""
     if given is not None:
         source = resolve_source(given, Path.cwd())
     else:
         source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
     key = Key.of(settings.open_log_key(source).public)
     if key.id in {key.id for key in state.policy.keys}:
-        raise UserFacingError("usage.arguments", "The policy lists that key already", "Name another one.")
-    # The settings first: the root must never sign for a key that the coordinator cannot find.
-    change_setting(
-        settings.directory, "log_key", [*(each for each in settings.log_key if each != source), source]
-    )
+        raise UserFacingError("usage.arguments", "The policy already lists that key", "Use a different key.")
+    # Update the settings first, so that the administrators never approve a key that the coordinator lacks.
+    other_keys = [log_key for log_key in settings.log_key if log_key != source]
+    change_setting(settings.directory, "log_key", [*other_keys, source])
     propose_log(storage, key, origin=state.policy.log.origin)
     if as_json:
         print_json({"done": True, "proposed": fingerprint(key), "key": settings.source_of(source)})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.WAITING, f"A new key for the log is proposed. It takes {root_text(state.root)}.")
-    screen.facts(
-        [("read to them", fingerprint(key)), ("keep a copy", shell_quote(settings.source_of(source)))]
-    )
-    screen.add("Each standby needs that key, and the new log_key in its settings, before they sign.")
-    screen.command("They run:", "quorumseal policy sign")
-    screen.command("Then, here:", settings.directory.command("coordinator rotate-key"))
+    screen.say(Severity.WAITING, f"Proposed a new log key. It must be approved by {root_text(state.root)}.")
+    screen.facts([("Fingerprint", fingerprint(key)), ("Key", shell_quote(settings.source_of(source)))])
+    screen.add("Read the fingerprint to the administrators, and keep a backup of the key.")
+    screen.add("Before they sign, copy the key and the new log_key setting to every standby.")
+    screen.command("Ask the administrators to run:", "quorumseal policy sign")
+    screen.command("Then, to finish on this server:", settings.directory.command("coordinator rotate-key"))
 
 
 def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
-    *former, present = settings.log_key
-    change_setting(settings.directory, "log_key", present)
-    retired = [settings.source_of(each) for each in former]
+    *former, current = settings.log_key
+    change_setting(settings.directory, "log_key", current)
+    retired = [settings.source_of(log_key) for log_key in former]
     if as_json:
-        print_json({"done": True, "key": settings.source_of(present), "retired": retired})
+        print_json({"done": True, "key": settings.source_of(current), "retired": retired})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, "The new key signs the log, and the settings name it alone.")
-    screen.facts(("destroy", shell_quote(each)) for each in retired)
-    screen.command(
-        "Make a backup that has the change:", settings.directory.command("coordinator backup FILE")
-    )
+    screen.say(Severity.FACT, "The new key now signs the log, and is the only log key in the settings.")
+    screen.facts(("Destroy this old key", shell_quote(source)) for source in retired)
+    command = settings.directory.command("coordinator backup FILE")
+    screen.command("To make a backup that includes the change:", command)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal coordinator run``."""
+"""The ``quorumseal coordinator run`` command, which runs the server in the foreground."""
 
 import gc
 import json
@@ -28,14 +28,15 @@ if TYPE_CHECKING:
     from coordinator.server.coordinator import Coordinator
 
 ABOUT: Final = """\
-Serve the organization until SIGTERM or Ctrl-C, which let calls finish.
+Run the coordinator until it receives SIGTERM or you press Ctrl+C. Requests in
+progress can finish before it exits. The application log goes to standard error.
 
-Of several coordinators on one PostgreSQL database one serves, and the others
-stand by. The running log goes to standard error.
+If several coordinators share a PostgreSQL database, one is active and the
+others are standbys.
 
-A database of an older version is first backed up, and then upgraded."""
+A database from an older version is backed up and then upgraded automatically."""
 
-_SECONDS_BETWEEN_LOOKS: Final = 0.1
+_POLL_SECONDS: Final = 0.1
 _log = logging.getLogger(__name__)
 
 
@@ -56,34 +57,37 @@ def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:
     configure_logging(settings.log_format)
     from coordinator.server.coordinator import running
 
-    gc.freeze()  # each garbage collection would spend 0.1 s on the loaded modules
+    gc.freeze()  # Otherwise, each garbage collection would spend 0.1 seconds scanning the loaded modules.
     with running(settings) as coordinator:
-        # Until here a signal ends it at once, which is as safe as a crash.  A handler may take no lock.
+        # Before this point, a signal ends the process immediately, which is as safe as a crash. A signal
+        # handler must not take a lock, so this handler only appends to a list.
         signals: list[int] = []
-        for each in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(each, lambda number, _: signals.append(number))
+        for stop_signal in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(stop_signal, lambda number, _: signals.append(number))
         _announce(settings, coordinator, as_json=as_json)
         while coordinator.is_alive and not signals:
-            time.sleep(_SECONDS_BETWEEN_LOOKS)
+            time.sleep(_POLL_SECONDS)
         notify_systemd("STOPPING=1")
     if isinstance(coordinator.writer.failure, QuorumsealError):
         raise coordinator.writer.failure
     if not signals:
-        _log.critical("A part of the coordinator has ended. Keep this running log, and start it again")
+        _log.critical(
+            "A coordinator thread stopped unexpectedly. Save this log, and restart the coordinator."
+        )
         return ExitCode.INTERNAL_ERROR
     return ExitCode.DONE
 
 
 def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_json: bool) -> None:
-    is_serving, is_founded = coordinator.writer.is_serving, coordinator.writer.head is not None
-    said = f"The coordinator of {settings.organisation} {'serves' if is_serving else 'stands by'}"
+    is_serving, is_created = coordinator.writer.is_serving, coordinator.writer.head is not None
+    status = f"The coordinator for {settings.organisation} is {'active' if is_serving else 'on standby'}"
     notify_systemd("READY=1")
-    if as_json:  # on one line, for a program that reads while this one runs
+    if as_json:  # Print a single line, so that another program can read it while the server keeps running.
         places = {"listening": coordinator.listening, "health": coordinator.monitored}
         sys.stdout.write(json.dumps({"done": True, "serving": is_serving, **places}) + "\n")
         sys.stdout.flush()
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"{said} on {coordinator.listening}")
-    if is_serving and not is_founded:
-        screen.say(Severity.WAITING, "Leave it running. The founders can join now.")
+    screen.say(Severity.FACT, f"{status} at {coordinator.listening}.")
+    if is_serving and not is_created:
+        screen.say(Severity.WAITING, "The initial signers can now join. Keep the coordinator running.")

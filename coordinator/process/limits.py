@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Limits of what a peer can send or hold, and each caller's share of the processor."""
+"""Resource limits and per-caller CPU budgets, which protect the server against denial of service."""
 
 import asyncio
 import resource
@@ -15,40 +15,42 @@ MIB: Final = 1 << 20
 MAX_OPEN_FILES: Final = 1 << 16
 CPU_SHARE_PER_CALLER: Final = 1 / 4
 CPU_BURST_SECONDS: Final = 0.5
-"""What a caller may use at once after a rest."""
+"""The CPU time that a previously idle caller can use without being throttled."""
 _MIN_WAIT_SECONDS: Final = 0.01
-"""Shorter waits are added up: one for each call would take longer than answering it."""
+"""The shortest throttling delay. Sleeping briefly for every RPC would cost more than answering it."""
 
 
 class Limits(Frozen):
-    """How much one call, one caller and all callers together may take."""
+    """Resource limits for a single RPC, for a single caller, and for all callers together."""
 
     calls: int = 16_384
-    """In progress, of all callers.  An agent that waits for news has one."""
-    turns_per_caller: int = 4
-    """Calls whose message or answer is in memory.  The messages of the others stay with their sender."""
+    """The maximum number of concurrent RPCs from all callers. An agent that long-polls the log uses one."""
+    slots_per_caller: int = 4
+    """How many RPCs per caller can have a message in memory. The other requests are not read yet."""
     calls_per_connection: int = 8
-    """More wait in the client."""
+    """The maximum number of concurrent RPCs on one connection. Additional RPCs queue in the client."""
     call_seconds: float = 180
-    """From a call's first byte to the last of its answer."""
+    """The time limit for an RPC, from the first byte of the request to the last byte of the response."""
     stranger_seconds: float = 1
-    """How long a stranger waits for an error: by then the coordinator knows of a new invitation."""
+    """How long an unknown caller's error is delayed. A new invitation is loaded within this time."""
     idle_seconds: int = 30
-    """How long a connection may stay open without a call."""
+    """How long a connection can stay open without any RPC."""
     drain_seconds: float = 5
-    """How long calls in progress may take to finish when the coordinator stops."""
+    """How long running RPCs can take to finish when the coordinator shuts down."""
     attached_bytes_per_day: int = 256 * MIB
-    """For each signer."""
+    """The daily quota for each signer's attachments."""
 
     @property
     def calls_per_caller(self) -> int:
+        """The maximum number of concurrent RPCs from one caller."""
         return max(1, self.calls // 16)
 
 
 def raise_open_files() -> int:
-    """Let this process open as many files as its system allows, and return that number.
+    """Raise the limit on open files as far as allowed, up to ``MAX_OPEN_FILES``, and return that number.
 
-    Each connection is an open file.  Most systems begin with 1,024: one stranger's computer can use that up.
+    Each connection uses a file descriptor. Most systems default to 1,024, which a single unauthenticated
+    client could exhaust.
     """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     allowed = MAX_OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, MAX_OPEN_FILES)
@@ -58,23 +60,24 @@ def raise_open_files() -> int:
 
 
 class CpuBudget:
-    """The processor time that a caller has used and must wait for.  Any thread may charge it."""
+    """A thread-safe rate limiter that delays a caller in proportion to the CPU time that it has used."""
 
     def __init__(self, elapsed: Callable[[], float] = time.monotonic) -> None:
         self._elapsed = elapsed
-        self._settled = float("-inf")
-        """When the caller has waited for all that it used."""
+        self._debt_ends_at = float("-inf")
+        """The monotonic time at which the caller will have waited off all the CPU time that it used."""
         self._charging = threading.Lock()
         self._queue = asyncio.Lock()
 
     def charge(self, seconds: float) -> None:
+        """Charge CPU time to the caller, which extends the caller's wait once its burst is used up."""
         with self._charging:
-            rested = self._elapsed() - CPU_BURST_SECONDS / CPU_SHARE_PER_CALLER
-            self._settled = max(self._settled, rested) + seconds / CPU_SHARE_PER_CALLER
+            earliest = self._elapsed() - CPU_BURST_SECONDS / CPU_SHARE_PER_CALLER
+            self._debt_ends_at = max(self._debt_ends_at, earliest) + seconds / CPU_SHARE_PER_CALLER
 
     @contextmanager
     def charging_thread(self) -> Iterator[None]:
-        """Charge what this thread uses meanwhile."""
+        """Charge the CPU time that the current thread uses inside the block."""
         began = time.thread_time()
         try:
             yield
@@ -83,11 +86,11 @@ class CpuBudget:
 
     @property
     def wait_seconds(self) -> float:
-        return max(0, self._settled - self._elapsed())
+        return max(0, self._debt_ends_at - self._elapsed())
 
     async def wait_and_charge(self, seconds: float) -> None:
-        """Wait until nothing is owed, one call after the other, and charge what this call will use."""
+        """Wait in line until the caller is within its budget, and then charge this RPC's estimated cost."""
         async with self._queue:
-            while owed := self.wait_seconds:  # noqa: ASYNC110 - more may be owed by then
+            while owed := self.wait_seconds:  # noqa: ASYNC110 - more time can be charged during the sleep
                 await asyncio.sleep(max(owed, _MIN_WAIT_SECONDS))
             self.charge(seconds)

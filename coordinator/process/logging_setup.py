@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The running log: what the coordinator tells its operator, a line each on stderr, as text or JSON.
+"""Configures the application log, which goes to standard error as lines of text or JSON.
 
-It is not *the log*, which records decisions: nothing here is signed.  Foreign text is escaped so that it
-cannot pass for a line of ours, and no secret is ever logged.
+The application log is for the operator. Unlike the transparency log, it is not signed. Untrusted text is
+escaped to prevent log injection, and secrets must never be logged.
 """
 
 import json
@@ -25,34 +25,34 @@ _log = logging.getLogger(__name__)
 
 
 class LoggingFormat(StrEnum):
-    """How a line is written."""
+    """The output format of the application log."""
 
     TEXT = "text"
     JSON = "json"
-    """One object on each line, for programs."""
+    """One JSON object per line, for log collectors."""
 
 
 def log_fields(
     *, reason: BaseException | None = None, caller: str = "", call: str = ""
 ) -> dict[str, dict[str, str]]:
-    """Return the fields of a line, for ``extra``."""
+    """Return structured fields (error code, caller, and RPC name) for a logging call's ``extra`` argument."""
     code = reason.code if isinstance(reason, QuorumsealError) else ""
     facts = {"code": code, "caller": caller, "call": call}
     return {_FIELDS: {name: value for name, value in facts.items() if value}}
 
 
 class TextFormatter(logging.Formatter):
-    """Time, level, message and fields; a traceback follows, indented."""
+    """Formats a record as its time, level, message, and fields, followed by any traceback, indented."""
 
     def format(self, record: logging.LogRecord) -> str:
-        said = visible(record.getMessage(), limit=_MAX_MESSAGE_CHARS)
+        message = visible(record.getMessage(), limit=_MAX_MESSAGE_CHARS)
         facts = "".join(f" {name}={visible(value)}" for name, value in _fields_of(record).items())
-        traceback = (f"  {visible(each)}" for each in _traceback(self, record).split("\n") if each)
-        return "\n".join([f"{_time_of(record)} {record.levelname} {said}{facts}", *traceback])
+        traceback = (f"  {visible(line)}" for line in _traceback(self, record).split("\n") if line)
+        return "\n".join([f"{_time_of(record)} {record.levelname} {message}{facts}", *traceback])
 
 
 class JsonFormatter(logging.Formatter):
-    """One object: ``at``, ``level``, ``logger``, ``message``, the fields, ``traceback``; all ASCII."""
+    """Formats a record as an ASCII-only JSON object on a single line."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = {
@@ -68,19 +68,19 @@ class JsonFormatter(logging.Formatter):
 
 
 def configure_logging(line_format: LoggingFormat) -> None:
-    """Log to standard error from now on.  Call it before gRPC is loaded."""
+    """Send the application log to standard error. Call this before gRPC is imported."""
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(JsonFormatter() if line_format is LoggingFormat.JSON else TextFormatter())
     logging.basicConfig(level=logging.INFO, handlers=[handler])
     logging.getLogger("alembic").setLevel(logging.WARNING)
     logging.captureWarnings(True)
-    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # its core writes lines of its own, past every handler
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # gRPC's C core would bypass Python's log handlers.
     threading.excepthook = _log_thread_end
 
 
 def _log_thread_end(ended: threading.ExceptHookArgs) -> None:
-    name = ended.thread.name if ended.thread else "a thread"
-    _log.critical("%s ended by an unforeseen error", name, exc_info=ended.exc_value)
+    name = ended.thread.name if ended.thread else "unknown"
+    _log.critical('The thread "%s" stopped because of an internal error.', name, exc_info=ended.exc_value)
 
 
 def _fields_of(record: logging.LogRecord) -> dict[str, str]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Metrics that are counted as things happen.  ``coordinator.server.metrics`` reads the others."""
+"""Prometheus metrics that are updated as events occur. ``coordinator.server.metrics`` has the gauges."""
 
 from collections.abc import Callable
 from enum import StrEnum, auto
@@ -7,34 +7,34 @@ from typing import Final
 
 from prometheus_client import Histogram, disable_created_metrics
 
-_leave_out_start_times: Callable[[], None] = disable_created_metrics
-_leave_out_start_times()  # each would be one more series, and no dashboard reads them
+_disable_created_metrics: Callable[[], None] = disable_created_metrics
+_disable_created_metrics()  # The *_created metrics would add time series that no dashboard uses.
 
 
 class CallOutcome(StrEnum):
-    """How a call ended."""
+    """The result of an RPC, used as a metric label."""
 
     ANSWERED = auto()
     REFUSED = auto()
-    """By the rules, or by a mistake of its caller."""
+    """The request violated a rule or was invalid."""
     UNAVAILABLE = auto()
-    """The coordinator cannot do it now; callers try again."""
+    """The coordinator temporarily cannot handle the request, and the caller should retry."""
     FAILED = auto()
-    """By a defect of the program."""
+    """The RPC failed because of an internal error."""
     ABANDONED = auto()
-    """Its caller went away before there was an answer."""
+    """The caller disconnected before the response was ready."""
 
 
 CALL_SECONDS: Final = Histogram(
     "quorumseal_call_seconds",
-    "how long calls took, and how they ended; ReadLog waits for news",
+    "RPC duration in seconds, by method and outcome. ReadLog includes time spent waiting for new entries.",
     ("method", "outcome"),
     buckets=(0.05, 0.25, 1, 5),
     registry=None,
 )
 COMMIT_SECONDS: Final = Histogram(
     "quorumseal_commit_seconds",
-    "how long the database took to make a batch durable",
+    "Time in seconds to sign a batch of log entries and commit it to disk.",
     buckets=(0.01, 0.05, 0.1, 0.5, 2),
     registry=None,
 )

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The server's certificate: its own where no authority issues one, and one that is renewed while it runs.
+"""Creates a self-signed TLS certificate, and reloads a renewed certificate without a restart.
 
-Invitations name a self-signed one, so it never has to be renewed.
+Invitations pin a self-signed certificate by its fingerprint, so that certificate never needs to be renewed.
 """
 
 import logging
@@ -32,13 +32,14 @@ _log = logging.getLogger(__name__)
 
 
 class ServerTls(Frozen):
-    """A certificate with its chain, and its key unencrypted as TLS wants it, in PEM."""
+    """A TLS certificate chain and its unencrypted private key, both in PEM format."""
 
     certificate: bytes
     key: Hidden[bytes]
 
     @property
     def expires(self) -> datetime:
+        """The earliest expiry time of any certificate in the chain."""
         return min(
             certificate.not_valid_after_utc
             for certificate in x509.load_pem_x509_certificates(self.certificate)
@@ -46,7 +47,7 @@ class ServerTls(Frozen):
 
     @property
     def der(self) -> bytes:
-        """The server's own certificate, as a handshake shows it."""
+        """The server's leaf certificate in DER format, as it is sent in a TLS handshake."""
         return x509.load_pem_x509_certificate(self.certificate).public_bytes(Encoding.DER)
 
     @property
@@ -56,8 +57,9 @@ class ServerTls(Frozen):
 
 
 def make_self_signed(hosts: Iterable[str]) -> ServerTls:
+    """Generate a key and a self-signed certificate that never expires, for these host names or addresses."""
     key = ec.generate_private_key(ec.SECP256R1())
-    # Of two certificates with one subject, TLS libraries believe only the first that they were given.
+    # The subject is random because TLS libraries try only the first trusted certificate with a given subject.
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"Quorumseal {os.urandom(4).hex()}")])
     certificate = (
         x509.CertificateBuilder()
@@ -79,6 +81,7 @@ def make_self_signed(hosts: Iterable[str]) -> ServerTls:
 
 
 def read_tls(certificate: Path, key: Path) -> ServerTls:
+    """Read a certificate chain and its private key, and check that they belong together."""
     try:
         read = ServerTls(
             certificate=read_bytes(str(certificate), _MAX_PEM_BYTES), key=read_bytes(str(key), _MAX_PEM_BYTES)
@@ -87,39 +90,39 @@ def read_tls(certificate: Path, key: Path) -> ServerTls:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=lambda: b"")
     except (OSError, ValueError, FormatError):
         both = f"{shell_quote(str(certificate))} and {shell_quote(str(key))}"
-        reason = f"{both} are not a certificate and its unencrypted key"
+        reason = f"{both} are not a TLS certificate and its matching unencrypted key"
         raise UserFacingError(
-            "usage.settings", reason, "Put both back from the same copy, or have a new pair issued."
+            "usage.settings", reason, "Restore both files from the same backup, or get a new certificate."
         ) from None
     return read
 
 
 class ReloadingTls:
-    """The newest pair of files that fit together."""
+    """Holds the most recent valid certificate and key, and reloads them when their files change."""
 
     def __init__(self, certificate: Path, key: Path) -> None:
         self._files = certificate, key
-        self._turn = threading.Lock()
+        self._lock = threading.Lock()
         self._stamps = [*map(_stamp, self._files)]
         self.current = read_tls(certificate, key)
 
     def newest_pair(self) -> tuple[bytes, bytes]:
-        """Return certificate and key.  Each handshake asks, from any thread."""
-        with self._turn:
+        """Return the current certificate and key. This is called for every handshake, from any thread."""
+        with self._lock:
             if (stamps := [*map(_stamp, self._files)]) != self._stamps:
                 self._stamps = stamps
                 try:
                     self.current = read_tls(*self._files)
-                    _log.info("The certificate was read again")
+                    _log.info("Reloaded the TLS certificate.")
                 except QuorumsealError as error:
-                    _log.warning("The former certificate stays in use: %s", error)
+                    _log.warning("Cannot reload the TLS certificate, so the old one stays in use: %s", error)
             return self.current.certificate, self.current.key
 
 
 def _stamp(file: Path) -> tuple[int, int, int] | None:
     try:
         found = file.stat()
-    except OSError:  # it is missing for a moment while it is replaced
+    except OSError:  # The file can be missing briefly while it is being replaced.
         return None
     return found.st_mtime_ns, found.st_size, found.st_ino
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Threads that survive errors, and a queue of work with answers."""
+"""Threading utilities: a bounded work queue with futures, and a background worker that survives errors."""
 
 import logging
 import threading
@@ -15,29 +15,31 @@ _Item = TypeVar("_Item")
 _Answer = TypeVar("_Answer")
 _log = logging.getLogger(__name__)
 _PAUSE_SECONDS: Final = 1.0
-_PAUSE_AFTER_DEFECT_SECONDS: Final = 10.0
+_PAUSE_AFTER_BUG_SECONDS: Final = 10.0
 
 
 class BatchQueue(Generic[_Item, _Answer]):
-    """Work that waits for one thread, which takes many at a time; a full queue refuses more."""
+    """A bounded queue whose single consumer processes items in batches and completes a future for each."""
 
-    def __init__(self, most: int) -> None:
-        self._most = most
+    def __init__(self, capacity: int) -> None:
+        self._capacity = capacity
         self._waiting: list[tuple[_Item, Future[_Answer], float]] = []
         self._changed = threading.Condition()
         self.is_closed = False
 
     @property
     def oldest_seconds(self) -> float:
+        """How long the oldest item has been in the queue, or 0 if the queue is empty."""
         with self._changed:
             return time.monotonic() - self._waiting[0][2] if self._waiting else 0.0
 
     def put(self, item: _Item) -> Future[_Answer]:
+        """Add an item, and return the future for its result. Raise an error if full or closed."""
         with self._changed:
             if self.is_closed:
                 raise shutting_down()
-            if len(self._waiting) >= self._most:
-                reason = f"{self._most} calls wait for the writer already"
+            if len(self._waiting) >= self._capacity:
+                reason = f"the writer's queue is full, with {self._capacity} requests waiting"
                 raise UserFacingError("coordinator.busy", reason, "Try again in a moment.")
             answer: Future[_Answer] = Future()
             self._waiting.append((item, answer, time.monotonic()))
@@ -45,24 +47,26 @@ class BatchQueue(Generic[_Item, _Answer]):
             return answer
 
     def wait(self, seconds: float) -> list[_Item]:
-        """Return the items without an answer, the oldest first; wait so long for one."""
+        """Wait up to ``seconds`` for an item. Return all items, oldest first, without removing them."""
         with self._changed:
             self._changed.wait_for(lambda: self._waiting or self.is_closed, seconds)
             return [item for item, _, _ in self._waiting]
 
-    def answer_oldest(self, outcome: _Answer | Exception) -> None:
+    def complete_oldest(self, outcome: _Answer | Exception) -> None:
+        """Remove the oldest item, and complete its future with a result or an exception."""
         with self._changed:
             _, future, _ = self._waiting.pop(0)
         if not future.set_running_or_notify_cancel():
-            return  # its caller has gone away
+            return  # The caller canceled the future.
         if isinstance(outcome, Exception):
             future.set_exception(outcome)
         else:
             future.set_result(outcome)
 
-    def refuse_all(self, error: Exception) -> None:
+    def fail_all(self, error: Exception) -> None:
+        """Remove all items, and fail their futures with this error."""
         for _ in self.wait(0):
-            self.answer_oldest(error)
+            self.complete_oldest(error)
 
     def close(self) -> None:
         with self._changed:
@@ -71,22 +75,23 @@ class BatchQueue(Generic[_Item, _Answer]):
 
 
 def shutting_down() -> UserFacingError:
+    """Return the error for work that is rejected because the coordinator is shutting down."""
     return UserFacingError(
         "coordinator.closing", "the coordinator is shutting down", "Try again in a moment."
     )
 
 
 class Worker:
-    """Calls ``work`` until closed; ``work`` returns for how many seconds there is nothing to do.
+    """A background thread that calls ``work`` repeatedly. ``work`` returns the seconds until the next call.
 
-    After an error it tries again soon.  After an unforeseen error it waits longer, and news does not wake
-    it.
+    If ``work`` raises a ``QuorumsealError``, the worker retries soon. After any other exception, it waits
+    longer and ignores ``wake`` during that wait.
     """
 
     def __init__(self, name: str, work: Callable[[], float]) -> None:
         self.name = name
         self._work = work
-        self._news = threading.Event()
+        self._wakeup = threading.Event()
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
 
@@ -102,31 +107,32 @@ class Worker:
         self._thread.start()
 
     def wake(self) -> None:
-        self._news.set()
+        """Call ``work`` again without waiting for the current delay to end."""
+        self._wakeup.set()
 
     def rest(self, seconds: float) -> None:
-        """Let news gather; only closing ends this early."""
+        """Sleep so that events can accumulate. ``close`` interrupts the sleep, but ``wake`` does not."""
         self._stopping.wait(seconds)
 
     def close(self, *, seconds: float | None = None) -> None:
-        """Wait for the work in progress: to its end, or so long."""
+        """Stop the worker, and wait for its current call to finish, for at most ``seconds`` if given."""
         self._stopping.set()
-        self._news.set()
+        self._wakeup.set()
         if self._thread.ident is not None:
             self._thread.join(seconds)
 
     def _run(self) -> None:
         while True:
-            self._news.clear()
+            self._wakeup.clear()
             if self.is_stopping:
                 return
             try:
                 pause = self._work()
             except QuorumsealError as error:
-                _log.warning("%s waits: %s", self.name, error, extra=log_fields(reason=error))
-                self._news.wait(_PAUSE_SECONDS)
+                _log.warning('The task "%s" will retry: %s', self.name, error, extra=log_fields(reason=error))
+                self._wakeup.wait(_PAUSE_SECONDS)
             except Exception:
-                _log.exception("unforeseen error in %s, which goes on after a moment", self.name)
-                self.rest(_PAUSE_AFTER_DEFECT_SECONDS)
+                _log.exception('Internal error in the task "%s". It will retry shortly.', self.name)
+                self.rest(_PAUSE_AFTER_BUG_SECONDS)
             else:
-                self._news.wait(pause)
+                self._wakeup.wait(pause)

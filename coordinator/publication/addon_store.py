@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What add-ons keep in the database: their own papers, and the files that they publish beside bundles."""
+"""Database storage for add-ons: their private state, and the files that they publish next to bundles."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -15,68 +15,66 @@ from quorumseal.wire.transport import PendingDelivery
 
 
 class AddOnStore:
-    """Any thread may use it."""
+    """A thread-safe store of add-on data, which also tracks the add-ons' current errors."""
 
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
         self.expected: frozenset[str] = frozenset()
-        """The add-ons that deliver something for each release."""
-        self.troubles: dict[tuple[str, str], UserFacingError] = {}
-        """By add-on and release; the release is empty if the whole add-on fails."""
+        """The names of the add-ons that are expected to deliver files for every release."""
+        self.errors: dict[tuple[str, str], UserFacingError] = {}
+        """Current errors, keyed by add-on and release. An empty release means the whole add-on is failing."""
 
     def get_value(self, add_on: str, name: str) -> bytes | None:
+        """Return a value that an add-on has stored, or None if there is none."""
         with self._writer.storage.reading() as transaction:
-            return _recall(transaction, add_on, name)
+            return _read_value(transaction, add_on, name)
 
     def put_value(self, add_on: str, name: str, data: bytes | None) -> None:
+        """Store a value for an add-on, or delete it if ``data`` is None. Block until that is durable."""
         self._writer.run(lambda batch: batch.transaction.kv_put(f"add-on {add_on}", name, data)).result()
 
     def put_files(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Replace all that an add-on has beside one bundle."""
+        """Replace all files that an add-on publishes next to one release's bundle."""
         paths = {check_artifact_name(f"{add_on}/{name}"): data for name, data in files.items()}
 
         def put(batch: Batch) -> None:
-            stale = (
-                paper
-                for paper in batch.transaction.kv_items(_kind(release))
-                if paper.startswith(f"{add_on}/")
-            )
+            stored = batch.transaction.kv_items(_kind(release))
+            stale = (path for path in stored if path.startswith(f"{add_on}/"))
             for path, data in {**dict.fromkeys(stale), **paths}.items():
                 batch.transaction.kv_put(_kind(release), path, data)
 
         self._writer.run(put).result()
 
     def find_undelivered(self, ceremony_state: CeremonyState) -> tuple[PendingDelivery, ...]:
-        missing = []
+        """Return the expected add-ons that have not finished delivering this release, with their errors."""
+        missing, release = [], ceremony_state.release
         for add_on in sorted(self.expected):
-            had = find_delivered(self.recall, add_on, ceremony_state.release)
-            if had is None or not had.is_done or had.request != ceremony_state.request.digest:
-                trouble = self.troubles.get((add_on, ceremony_state.release)) or self.troubles.get(
-                    (add_on, "")
-                )
-                missing.append(PendingDelivery(add_on=add_on, trouble=trouble.reason if trouble else ""))
+            delivered = find_delivered(self.get_value, add_on, release)
+            if not (delivered and delivered.is_done and delivered.request == ceremony_state.request.digest):
+                error = self.errors.get((add_on, release)) or self.errors.get((add_on, ""))
+                missing.append(PendingDelivery(add_on=add_on, trouble=error.reason if error else ""))
         return tuple(missing)
 
     def find_files(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
-        """Leave out what is still to be withdrawn of an earlier release of its version."""
+        """Return a release's add-on files, except leftovers from an earlier request for the same version."""
         with self._writer.storage.reading() as transaction:
 
-            def is_own(path: str) -> bool:
-                had = find_delivered(
-                    partial(_recall, transaction), path.partition("/")[0], ceremony_state.release
+            def is_current(path: str) -> bool:
+                delivered = find_delivered(
+                    partial(_read_value, transaction), path.partition("/")[0], ceremony_state.release
                 )
-                return had is None or had.request == ceremony_state.request.digest
+                return delivered is None or delivered.request == ceremony_state.request.digest
 
             files = files_beside(transaction, ceremony_state.release)
-            return {path: data for path, data in files.items() if is_own(path)}
+            return {path: data for path, data in files.items() if is_current(path)}
 
 
-def _recall(transaction: Transaction, add_on: str, name: str) -> bytes | None:
-    return transaction.find_paper(f"add-on {add_on}", name)
+def _read_value(transaction: Transaction, add_on: str, name: str) -> bytes | None:
+    return transaction.kv_get(f"add-on {add_on}", name)
 
 
 def files_beside(transaction: Transaction, release: str) -> Mapping[str, bytes]:
-    """Return them by ``ADD_ON/NAME``."""
+    """Return the files that add-ons publish next to a release's bundle, keyed by ``ADD_ON/NAME``."""
     return transaction.kv_items(_kind(release))
 
 

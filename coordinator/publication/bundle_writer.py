@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Brings each place of publication up to the writer's head, and tries again until it is there."""
+"""Keeps the bundles and the status file in each publish directory up to date, and retries after failures."""
 
 import threading
 import time
@@ -26,20 +26,20 @@ from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.wire.transport import PendingDelivery, PublishedRelease
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
-MAX_NAMED_TROUBLES: Final = 8
+MAX_REPORTED_ADD_ON_ERRORS: Final = 8
 _BOOKMARK_NAME: Final = ".quorumseal-delivered"
 _ENTRIES_PER_READ: Final = 500
 _IDLE_SECONDS: Final = 10.0
 _REST_FACTOR: Final = 4
-"""Python runs one thread at a time: a place takes a fifth of it at most, however long the status is."""
+"""A sync sleeps for this multiple of its CPU time, so that it holds the GIL at most a fifth of the time."""
 
 
 class BundleWriter:
-    """Answers callers, and has a thread for each place: one that hangs stops no other."""
+    """Publishes bundles, with one thread per directory so that a hung directory does not block the others."""
 
     def __init__(self, writer: Writer, directories: Sequence[Path]) -> None:
         self._writer = writer
-        self._statuses, self.shelf = StatusSigner(writer), AddOnStore(writer)
+        self._statuses, self.addon_store = StatusSigner(writer), AddOnStore(writer)
         self._deliveries = [
             DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
@@ -54,21 +54,27 @@ class BundleWriter:
             delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
 
     def obstacles(self) -> list[UserFacingError]:
-        of_add_ons = list(self.shelf.troubles.values())[:MAX_NAMED_TROUBLES]
+        """Return the current errors of the publish directories and of add-ons."""
+        of_add_ons = list(self.addon_store.errors.values())[:MAX_REPORTED_ADD_ON_ERRORS]
         return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
 
     def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        self.shelf.put_files(add_on, release, files)
+        """Store an add-on's files for a release, and write them next to its bundle in every directory."""
+        self.addon_store.put_files(add_on, release, files)
         for delivery in self._deliveries:
-            delivery.bring_beside(release)
+            delivery.sync_add_on_files(release)
 
     def has_published(self, request: str) -> bool:
+        """Return whether the bundle for this request digest is in every publish directory."""
         with suppress(QuorumsealError):
             return len(self.get_published(request).places) == len(self._deliveries)
         return False
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
+        """Return the status file and the bundle for a request digest. For None, return only the status file.
+
+        A bundle is available only after the request is approved and witnesses have cosigned the log.
+        """
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise QuorumsealError("status.missing")
@@ -77,17 +83,16 @@ class BundleWriter:
             with self._writer.storage.reading(head.state.size) as transaction:
                 ceremony_state = load_case(transaction, request)
                 name, bundle = bundle_name(ceremony_state), write_bundle(ceremony_state, transaction)
-                stands = ceremony_state.request.action.releases and (
+                is_valid = ceremony_state.request.action.releases and (
                     standing_of(
                         ceremony_state, head.state, transaction, at=self._writer.clock.now()
                     ).condition
                     is Validity.GOOD
                 )
-            if stands:
-                undelivered = self.shelf.find_undelivered(
-                    ceremony_state
-                )  # first: what it calls delivered is there
-                beside = self.shelf.find_files(ceremony_state)
+            if is_valid:
+                # Check deliveries first, so that the files of every completed delivery are included.
+                undelivered = self.addon_store.find_undelivered(ceremony_state)
+                beside = self.addon_store.find_files(ceremony_state)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
         return PublishedRelease(
@@ -101,10 +106,10 @@ class BundleWriter:
 
 
 class DirectorySync:
-    """Keeps one directory up to date.
+    """Keeps one publish directory up to date with the log.
 
-    The directory itself has the bookmark that says how far it is.  So one that is new, emptied, or on a
-    standby's own disk is filled from the beginning.
+    A bookmark file in the directory records the last log position that was published there. A directory that
+    is new, emptied, or on a standby's own disk has no bookmark, so it is filled from the start of the log.
     """
 
     def __init__(self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory) -> None:
@@ -113,16 +118,19 @@ class DirectorySync:
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
-        self._moved, self._writing_beside = threading.Condition(), threading.Lock()
+        self._moved, self._add_on_files_lock = threading.Condition(), threading.Lock()
 
     def wake(self, head: LogHead) -> None:
-        """Only for news: a needless round, and the rest after it, would delay the next bundle."""
+        """Wake the worker only if the published files change, since a needless pass delays the next one."""
         before, self._state = self._state, head.state
         if before is None or changes_publication(before, head.state):
             self.worker.wake()
 
     def find_place(self, head: LogHead, name: str, bundle: bytes, *, until: float) -> str | None:
-        """Return the path of a bundle, or of the status, if it is there by then."""
+        """Wait for the sync, and return the bundle's path, or the status file's path if ``name`` is empty.
+
+        Return None if the file is not in the directory by the monotonic time ``until``.
+        """
         if self._reached < head.state.size:
             self.worker.wake()
         with self._moved:
@@ -134,16 +142,16 @@ class DirectorySync:
                 return str(self._directory.path / (name or STATUS_NAME))
         return None
 
-    def bring_beside(self, release: str) -> None:
-        """Make the add-ons' directories of a release what the database has."""
-        with self._writing_beside:
+    def sync_add_on_files(self, release: str) -> None:
+        """Update a release's add-on files in the directory to match the database."""
+        with self._add_on_files_lock:
             with self._writer.storage.reading() as transaction:
                 files = files_beside(transaction, release)
             write_beside(str(self._directory.path), release, files.items())
 
     def _work(self) -> float:
         if not self._writer.is_serving:
-            self.obstacle = None  # A standby does not try again, so it would report an old failure forever.
+            self.obstacle = None  # A standby does not retry, so it would report an old failure forever.
             return 1.0
         if self._writer.find_reason_not_to_sign():
             return 1.0
@@ -158,38 +166,38 @@ class DirectorySync:
             self._moved.notify_all()
         self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
         if obstacle is not None and is_new:
-            raise obstacle  # for the running log, once
+            raise obstacle  # The worker logs the error, so raise it only the first time.
         return _IDLE_SECONDS if obstacle is None else 1.0
 
     def _deliver(self) -> int:
         head, status = self._statuses.find_status()
         if head is None:
             return 0
-        # The status first: beside an older one, verifiers would refuse a new bundle.
+        # Write the status file first, because verifiers reject a new bundle with an older status file.
         if status is not None and not self._directory.has(STATUS_NAME, status):
             self._directory.replace(STATUS_NAME, status)
         position = self._read_bookmark(head.state.size)
         while position < head.state.size and not self.worker.is_stopping:
             end = min(head.state.size, position + _ENTRIES_PER_READ)
             with self._writer.storage.reading(end) as transaction:
-                transaction.cache = LabelCache()  # each bundle asks for its policy several times
-                cases = witnessed_since(transaction, position)
+                transaction.cache = LabelCache()  # Building a bundle looks up its policy several times.
+                ceremonies = witnessed_since(transaction, position)
                 bundles = [
                     (bundle_name(ceremony_state), write_bundle(ceremony_state, transaction))
-                    for ceremony_state in cases
+                    for ceremony_state in ceremonies
                 ]
                 bookmark = _bookmark_at(transaction, end)
             for name, bundle in bundles:
                 self._directory.add(name, bundle)
-            for ceremony_state in cases:
-                self.bring_beside(ceremony_state.release)
+            for ceremony_state in ceremonies:
+                self.sync_add_on_files(ceremony_state.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end
         return position
 
     def _read_bookmark(self, size: int) -> int:
-        """It names the entry before it, so one of another history counts for nothing."""
+        """Return the bookmarked position, or 0 if the bookmark's entry hash does not match this log."""
         found = self._directory.find(_BOOKMARK_NAME, 200) or b""
         number = found.partition(b" ")[0]
         position = int(number) if number.isdigit() else 0

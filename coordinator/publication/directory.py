@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A directory of published files.  Each is written whole and durably."""
+"""Writes published files to a directory atomically and durably."""
 
 import os
 import secrets
@@ -18,37 +18,45 @@ _READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 
 class PublishDirectory(Frozen, kw_only=False):
-    """Its files are opened relative to it, so that it cannot be swapped meanwhile.  No link is followed."""
+    """A directory that receives bundles and the status file.
+
+    To prevent symlink attacks, files are opened relative to a descriptor for the directory, and symbolic
+    links inside it are never followed.
+    """
 
     path: Path
 
     def has(self, name: str, data: bytes) -> bool:
+        """Return whether the named file exists and has exactly these contents."""
         return self.find(name, len(data)) == data
 
     def find(self, name: str, max_bytes: int) -> bytes | None:
-        """Return at most one byte too many, enough to see a difference; None where there is no plain file."""
+        """Read up to ``max_bytes + 1`` bytes of a file. Return None if it is missing or not a plain file."""
         with self._working(name) as directory:
             return _read(directory, name, max_bytes)
 
     def add(self, name: str, data: bytes) -> None:
-        """Write a file.  One that had its name, such as an earlier approval, stays under another."""
+        """Write a file. If a different file has this name, keep that file as ``replaced-HASH``."""
         with self._working(name) as directory:
             found = _read(directory, name, len(data))
             if found is not None and found != data:
-                aside = f"replaced-{sha256(found).hexdigest()[:16]}"
+                backup_name = f"replaced-{sha256(found).hexdigest()[:16]}"
                 with suppress(FileExistsError):
-                    os.link(name, aside, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False)
+                    os.link(
+                        name, backup_name, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False
+                    )
             if found != data:
                 _write(directory, name, data)
 
     def replace(self, name: str, data: bytes) -> None:
+        """Write a file, and overwrite any existing file that has this name."""
         with self._working(name) as directory:
             _write(directory, name, data)
 
     @contextmanager
     def _working(self, name: str) -> Iterator[int]:
         if Path(name).name != name or name in ("", ".."):
-            raise ValueError(f"{name!r} is no plain file name")
+            raise ValueError(f"{name!r} is not a plain file name")
         try:
             self.path.mkdir(parents=True, exist_ok=True)
             directory = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -59,17 +67,17 @@ class PublishDirectory(Frozen, kw_only=False):
         except OSError as error:
             raise UserFacingError(
                 "publication.directory",
-                f"{name} cannot be published in {self.path}: {error.strerror}",
-                "See that the directory has room, and that the coordinator may write there.",
+                f"cannot publish {name} in {self.path}: {error.strerror}",
+                "Check that the directory has free space and is writable by the coordinator.",
             ) from None
 
 
 def _write(directory: int, name: str, data: bytes) -> None:
-    draft = f".{secrets.token_hex(16)}.draft"  # a name made from the file's own may be too long
+    draft = f".{secrets.token_hex(16)}.draft"  # A name derived from the target's name could be too long.
     file = os.open(draft, _NEW, 0o644, dir_fd=directory)
     try:
         with os.fdopen(file, "wb") as stream:
-            os.fchmod(file, 0o644)  # a service's umask keeps its files secret, and this is for all to read
+            os.fchmod(file, 0o644)  # Published files must be world-readable despite the service's umask.
             stream.write(data)
             stream.flush()
             os.fsync(file)

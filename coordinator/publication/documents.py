@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bundles and the status file, as bytes."""
+"""Builds and serializes bundles and the signed status file."""
 
 import threading
 from collections.abc import Sequence
@@ -20,48 +20,53 @@ from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.publication import make_bundle, make_status
 
 STATUS_NAME: Final = "status.json"
-SIGNED_ANEW_AFTER: Final = timedelta(hours=1)
+STATUS_REFRESH_INTERVAL: Final = timedelta(hours=1)
 _PLAUSIBLE_SILENCE: Final = (timedelta(days=1), timedelta(days=30))
-"""A status is fresh for longer than the first, and is of no use after the second without a witness."""
+"""The range of log inactivity in which a status file is dated by a clock that no caller has confirmed.
+
+Below this range, the newest entry's time is recent enough. Above it, the status file is of no use until a
+witness cosigns the log again.
+"""
 
 
 def write_bundle(ceremony_state: CeremonyState, transaction: Transaction) -> bytes:
+    """Return the serialized bundle for an approved request, including its inclusion proofs."""
     return write_file(make_bundle(ceremony_state, transaction, partial(prove, transaction)))
 
 
 class StatusSigner:
-    """Signs a status once for all who ask at the same time.  Any thread may."""
+    """Signs the status file and caches it, so that concurrent callers share one signature. Thread-safe."""
 
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
-        self._turn = threading.Lock()
+        self._lock = threading.Lock()
         self._signed: tuple[object, datetime, bytes | None] | None = None
-        self._history = _RememberedCommits()
+        self._history = _CommitCache()
 
     def find_status(self) -> tuple[LogHead | None, bytes | None]:
-        """Return the head and its status file; there is none before witnesses have seen a status entry."""
-        with self._turn:
+        """Return the log head and its status file, which is None until witnesses cosign a status entry."""
+        with self._lock:
             self._writer.require_serving()
             head = self._writer.head
             if head is None:
                 return None, None
-            # A fresh date on a log that was set back would hide the revocations that it has lost.
+            # Signing a rolled-back log with a fresh date would hide any revocations that the log has lost.
             if error := self._writer.find_reason_not_to_sign():
                 raise error
             at, state = self._date_for(head), head.state
-            news = state.policy.digest, state.witness_state.head, state.cosignatures.proving
+            inputs = state.policy.digest, state.witness_state.head, state.cosignatures.proving
             if self._signed is not None:
-                signed_news, signed_at, status = self._signed
-                if signed_news == news and abs(at - signed_at) < SIGNED_ANEW_AFTER:
+                signed_inputs, signed_at, status = self._signed
+                if signed_inputs == inputs and abs(at - signed_at) < STATUS_REFRESH_INTERVAL:
                     return head, status
-            self._signed = news, at, self._sign(head, at)
+            self._signed = inputs, at, self._sign(head, at)
             return head, self._signed[2]
 
     def _date_for(self, head: LogHead) -> datetime:
-        """Consumers refuse a date in the future.  So trust an unconfirmed clock only where it is needed."""
+        """Choose the status file's date. Verifiers reject future dates, so avoid an unconfirmed clock."""
         now, newest = self._writer.clock.now(), head.state.witness_state.at
         shortest, longest = _PLAUSIBLE_SILENCE
-        return now if self._writer.clock.has_agreed or shortest < now - newest <= longest else newest
+        return now if self._writer.clock.is_confirmed or shortest < now - newest <= longest else newest
 
     def _sign(self, head: LogHead, at: datetime) -> bytes | None:
         with self._writer.storage.reading(head.state.size) as transaction:
@@ -74,8 +79,8 @@ class StatusSigner:
         return write_file(StatusFile(signed=signed, status=sign_payload(write_payload(status), key)))
 
 
-class _RememberedCommits:
-    """A history that reads each commit once: a status lists those of all years."""
+class _CommitCache:
+    """A view of the log that caches commit entries, because every status file needs all of them."""
 
     def __init__(self) -> None:
         self._commits: list[StoredEntry] = []

@@ -1,2 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Settings, and the wiring of a running coordinator."""
+"""Reads the coordinator's settings, and assembles its components into a running server.
+
+``settings`` parses ``coordinator.toml`` in the data directory. ``coordinator.running`` then upgrades the
+database if needed, validates it with ``database_checks``, and starts the writer, the bundle writer, the gRPC
+API, and the add-ons. Until the organization has been created, ``bootstrap`` supplies the draft of the first
+policy. Add-ons reach the coordinator only through ``addon_host``.
+
+``monitoring_server`` serves health checks and the Prometheus ``metrics`` over HTTP, and ``systemd`` tells the
+service manager when the server is ready.
+"""

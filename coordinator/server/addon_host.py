@@ -14,7 +14,7 @@ from coordinator.log.head import LogHead, load_head
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.members import MemberDirectory
 from coordinator.membership.membership import take_enrollment
-from coordinator.membership.store import load_papers
+from coordinator.membership.store import load_membership
 from coordinator.process.limits import Limits
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.writer.writer import Writer
@@ -35,10 +35,13 @@ class CoordinatorHost:
     """An ``OutletHost`` for several services, each in a thread of its own."""
 
     def __init__(self, writer: Writer, bundle_writer: BundleWriter, settings_file: Path) -> None:
-        self.settings_file, self._writer, self._shelf = settings_file, writer, bundle_writer.shelf
+        self.settings_file, self._writer, self._addon_store = settings_file, writer, bundle_writer.addon_store
         self._grown, self._seen = threading.Condition(), threading.local()
         self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
-        self.get_value, self.put_value = bundle_writer.shelf.get_value, bundle_writer.shelf.put_value
+        self.get_value, self.put_value = (
+            bundle_writer.addon_store.get_value,
+            bundle_writer.addon_store.put_value,
+        )
         self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
@@ -81,8 +84,8 @@ class CoordinatorHost:
 
     def check_invitation(self, key_id: str) -> None:
         with self._writer.storage.reading() as transaction:
-            snapshot, head = load_papers(transaction), self._writer.head
-        invitation = snapshot.vouchers.get(key_id)
+            snapshot, head = load_membership(transaction), self._writer.head
+        invitation = snapshot.credentials.get(key_id)
         if invitation is None or invitation.page is None:
             raise QuorumsealError("enrollment.voucher")
         check_usable(
@@ -109,7 +112,7 @@ class CoordinatorHost:
 
     def proposals(self) -> Sequence[Proposal]:
         with self._writer.storage.reading() as transaction:
-            return [proposal.proposal for proposal in load_papers(transaction).proposals.values()]
+            return [proposal.proposal for proposal in load_membership(transaction).proposals.values()]
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler
@@ -119,14 +122,14 @@ class CoordinatorHost:
 
     def expect(self, add_on: str) -> None:
         with self._grown:
-            self._shelf.expected |= {add_on}
+            self._addon_store.expected |= {add_on}
 
     def report(self, add_on: str, about: str, trouble: UserFacingError | None) -> bool:
-        before = self._shelf.troubles.get((add_on, about))
+        before = self._addon_store.errors.get((add_on, about))
         if trouble is None:
-            self._shelf.troubles.pop((add_on, about), None)
+            self._addon_store.errors.pop((add_on, about), None)
         else:
-            self._shelf.troubles[add_on, about] = trouble
+            self._addon_store.errors[add_on, about] = trouble
         return str(before) != str(trouble)
 
     def _size(self) -> int:

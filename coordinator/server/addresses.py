@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``HOST:PORT``, as settings and options write it."""
+"""Parses and validates the ``HOST:PORT`` addresses that are used in settings and options."""
 
 import re
 import socket
@@ -8,7 +8,7 @@ from ipaddress import ip_address
 from typing import Final
 
 DEFAULT_PORT: Final = 7443
-LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - to recognise it
+LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing binds here
 _LABEL: Final = r"[A-Za-z0-9_][A-Za-z0-9_-]{0,62}"
 _ADDRESS: Final = re.compile(rf"({_LABEL}(\.{_LABEL}){{0,8}}|\[[0-9A-Fa-f:.]{{2,45}}\]):[0-9]{{1,5}}")
 
@@ -18,10 +18,10 @@ def is_address(text: str) -> bool:
 
 
 def are_reachable(text: str) -> bool:
-    """Whether others could call each of these addresses, which have commas between them."""
+    """Return whether every address in a comma-separated list is valid, with no wildcard host or port 0."""
     return all(
-        is_address(each) and port_of(each) > 0 and host_of(each) not in LOOPBACK_BY_WILDCARD
-        for each in text.split(",")
+        is_address(address) and port_of(address) > 0 and host_of(address) not in LOOPBACK_BY_WILDCARD
+        for address in text.split(",")
     )
 
 
@@ -44,7 +44,7 @@ def is_loopback(address: str) -> bool:
 
 
 def find_free_port(listen: str) -> int:
-    """Listen there for a moment, and return the port; raise ``OSError`` if nothing can."""
+    """Bind to the address briefly, and return the port that was bound. Raise ``OSError`` if that fails."""
     host = host_of(listen)
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server((host, port_of(listen)), family=family) as probe:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Until the founders have signed, ``policy.toml`` in the directory says what they are offered."""
+"""Loads ``policy.toml`` from the data directory as the draft of the policy that the initial signers sign."""
 
-from coordinator.membership.operations import store_founding
+from coordinator.membership.operations import store_bootstrap_config
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.errors import FormatError, UserFacingError
@@ -13,27 +13,31 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 
 def origin_of(organisation: str, first_key: Key) -> str:
-    """Return a name for a log that no other log has, and no witness."""
+    """Return a log origin that is derived from its first key, and differs from other logs and witnesses."""
     return f"{organisation}/log/{first_key.id[-8:]}"
 
 
 def read_policy_file(path: str) -> str:
+    """Return the text of a policy file, or raise an error if it is too large or is not UTF-8."""
     try:
         return read_bytes(path, MAX_POLICY_FILE_BYTES).decode()
     except (UnicodeDecodeError, FormatError):
         raise UserFacingError(
-            "usage.file", f"{shell_quote(path)} is no policy.toml", "Check the name."
+            "usage.file", f"{shell_quote(path)} is not a policy file", "Check the file name."
         ) from None
 
 
-def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> tuple[str, ...]:
-    """Store the file as it is now, and return the founders.  The log must be empty."""
+def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSettings) -> tuple[str, ...]:
+    """Store the current policy file in the database, and return the initial signers.
+
+    The log must be empty.
+    """
     path = str(settings.directory.path / POLICY_FILE)
     policy_file = read_policy_file(path)
-    organisation, founders = read_founders(policy_file, path)
+    organisation, initial_signers = read_founders(policy_file, path)
     if organisation != settings.organisation:
         reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
-        raise UserFacingError("usage.settings", reason, "Correct its name there.")
+        raise UserFacingError("usage.settings", reason, "Correct the organization's name in that file.")
     log_key = settings.public_log_keys()[0]
-    store_founding(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)
-    return founders
+    store_bootstrap_config(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)
+    return initial_signers

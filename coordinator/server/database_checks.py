@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether a database is the one that a directory's coordinator may go on with."""
+"""Checks that a database belongs to this coordinator and can be used to continue the log."""
 
 from datetime import UTC, datetime
 
 from coordinator.log.head import load_head
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operations import read_pending
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage, Transaction
@@ -13,31 +13,39 @@ from quorumseal.rules.state import LogState
 
 
 def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState | None:
-    """Refuse one that was set back, or whose log another key signs.  Return None before the founding."""
+    """Return the log state, or None if the organization has not been created yet.
+
+    Raises:
+        UserFacingError: The database was rolled back, or its log uses a key that this coordinator does not
+            have.
+    """
     with storage.reading() as transaction:
         head = load_head(transaction)
         state = None if head is None else head.state
         if state is not None and _awaits_new_log(settings, transaction, state):
-            return state  # nothing more is written to the old log, so it needs neither key nor end
-    rewind = find_rewind(storage, settings.high_water_mark)
-    if state is not None and state.policy.log.key not in settings.public_log_keys() and rewind is None:
+            return state  # The old log will not be extended, so its key and its last entries are not needed.
+    rollback = find_rollback(storage, settings.high_water_mark)
+    if state is not None and state.policy.log.key not in settings.public_log_keys() and rollback is None:
         raise other_log_key(settings)
-    if rewind is not None and rewind.code == "log.rewound":  # else it only waits, and must serve for that
-        raise rewind
+    # A database that is only waiting for witnesses is accepted, because they need a server to connect to.
+    if rollback is not None and rollback.code == "log.rewound":
+        raise rollback
     return state
 
 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
-    """Whether the root is asked to start a new log with this directory's key."""
+    """Return whether a pending proposal would start a new log with one of this coordinator's keys."""
     own, pending = settings.public_log_keys(), read_pending(transaction, state, at=datetime.now(UTC))
     logs = (proposal.policy.log for proposal in pending.proposals)
     return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
 
 
 def other_log_key(settings: CoordinatorSettings) -> UserFacingError:
+    """Return the error for a log whose signing key is not among this coordinator's keys."""
     return UserFacingError(
         "coordinator.log_key",
-        f"This directory lacks the key of that log: it is another {settings.organisation}'s, or has another key",
-        "Check database and log_key in the settings. If the key is lost for good:",
+        "This coordinator does not have the key that signs that log. Either the log belongs to another "
+        f"organization named {settings.organisation}, or it uses a different key",
+        "Check the database and log_key settings. If the key is permanently lost, propose a new log:",
         command="quorumseal coordinator restore FILE status.json --new-log",
     )

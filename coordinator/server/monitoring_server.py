@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Plain HTTP for whoever watches a coordinator: ``/metrics`` for Prometheus, ``/health`` for ``doctor``.
+"""An unauthenticated HTTP server for monitoring: ``/health``, ``/ready``, and Prometheus ``/metrics``.
 
-It takes every caller.  Without the setting ``metrics`` it listens on a free port of this machine alone, and
-notes that in the directory.
+If the ``metrics`` setting is absent, the server listens on a free loopback port and does not serve
+``/metrics``. It writes that address to a file in the data directory, where ``quorumseal doctor`` finds it.
 """
 
 import json
@@ -32,16 +32,16 @@ _log = logging.getLogger(__name__)
 
 
 class Health(Frozen):
-    """What a running coordinator says about itself."""
+    """The health status that a running coordinator reports."""
 
     is_serving: bool
-    """Else it stands by."""
+    """True for the active coordinator, and False for a standby."""
     faults: tuple[UserFacingError, ...]
-    """Why it cannot write or publish."""
+    """The errors that currently prevent writing or publishing."""
 
 
 class MonitoringServer:
-    """Answers until it is closed."""
+    """Serves the monitoring endpoints in a background thread, from construction until ``close``."""
 
     def __init__(
         self, settings: CoordinatorSettings, health: Callable[[], Health], metrics: Callable[[], bytes]
@@ -54,11 +54,11 @@ class MonitoringServer:
             def do_GET(self) -> None:
                 if self.path == "/health":
                     now = health()
-                    # Whoever restarts a coordinator that is ill must not do so for an add-on.
-                    is_ill = any(error.code != ADD_ON_FAILED for error in now.faults)
-                    status = HTTPStatus.SERVICE_UNAVAILABLE if is_ill else HTTPStatus.OK
+                    # Supervisors restart an unhealthy coordinator, which a failing add-on must not cause.
+                    is_unhealthy = any(error.code != ADD_ON_FAILED for error in now.faults)
+                    status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
-                elif self.path == "/ready":  # for a load balancer, which must send nobody to a standby
+                elif self.path == "/ready":  # Load balancers use this to avoid routing to a standby.
                     status = HTTPStatus.OK if health().is_serving else HTTPStatus.SERVICE_UNAVAILABLE
                     self.answer(status, "text/plain", b"")
                 elif self.path == "/metrics" and settings.metrics is not None:
@@ -70,25 +70,25 @@ class MonitoringServer:
                 self.send_response(status)
                 self.send_header("Content-Type", content_type)
                 self.send_header("Content-Length", str(len(body)))
-                with suppress(OSError):  # the caller has left
+                with suppress(OSError):  # The client may have disconnected.
                     self.end_headers()
                     self.wfile.write(body)
 
             def log_message(self, *_: object) -> None:
-                """Leave scrapes out of the running log."""
+                """Do not write HTTP requests to the application log."""
 
         class Listener(ThreadingTCPServer):
             address_family = socket.AF_INET6 if ":" in host_of(listen) else socket.AF_INET
             allow_reuse_address = daemon_threads = True
 
             def handle_error(self, *_: object) -> None:
-                _log.warning("A call for health or metrics failed", exc_info=True)
+                _log.warning("A health or metrics request failed.", exc_info=True)
 
         try:
             self._listener = Listener((host_of(listen), port_of(listen)), Page)
         except OSError as error:
-            reason = f"Metrics cannot be served on {listen}: {error.strerror}"
-            raise UserFacingError("usage.settings", reason, "Correct metrics in the settings.") from None
+            reason = f"Cannot serve metrics on {listen}: {error.strerror}"
+            raise UserFacingError("usage.settings", reason, "Change the metrics setting.") from None
         self.address = with_port(listen, self._listener.socket.getsockname()[1])
         threading.Thread(
             target=self._listener.serve_forever, args=(0.1,), name="monitor", daemon=True
@@ -97,7 +97,7 @@ class MonitoringServer:
             try:
                 replace_file(str(settings.directory.path / _ADDRESS_FILE), self.address.encode())
             except QuorumsealError as failure:
-                _log.warning("doctor will not find this coordinator unless metrics is set: %s", failure)
+                _log.warning('"quorumseal doctor" needs the metrics setting to find this server: %s', failure)
 
     def close(self) -> None:
         self._listener.shutdown()
@@ -105,7 +105,7 @@ class MonitoringServer:
 
 
 def fetch_health(settings: CoordinatorSettings) -> Health | None:
-    """Return None if this directory's coordinator does not run; raise ``TimeoutError`` if it hangs."""
+    """Return the coordinator's health, or None if it is not running. Raise ``TimeoutError`` if it hangs."""
     try:
         address = settings.metrics
         if address is None or port_of(address) == 0:
@@ -118,13 +118,8 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
             return _read_health(connection.getresponse().read(_MAX_HEALTH_BYTES), settings)
     except TimeoutError:
         raise
-    except (
-        OSError,
-        HTTPException,
-        ValueError,
-        QuorumsealError,
-    ):  # nobody has the port, or another program by now
-        return None
+    except (OSError, HTTPException, ValueError, QuorumsealError):
+        return None  # Either nothing listens on the port, or another program has taken it over.
 
 
 def _write_health(health: Health, settings: CoordinatorSettings) -> bytes:

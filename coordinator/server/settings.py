@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator's directory, and ``coordinator.toml`` in it.  The operator's manual explains each setting."""
+"""Locates the coordinator's data directory, and reads and updates its ``coordinator.toml``.
+
+The operator's manual explains each setting.
+"""
 
 import json
 import os
@@ -26,30 +29,33 @@ from quorumseal.terminal.untrusted_text import shell_quote
 DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
 POLICY_FILE: Final = "policy.toml"
-"""What the founders will sign.  Once they have, nothing reads it."""
+"""The draft of the first policy. It is no longer read after the initial signers have signed it."""
 
 
 class DataDirectory(Frozen):
-    """``--data-dir``, ``$QUORUMSEAL_DATA_DIR`` or ``./quorumseal-coordinator``."""
+    """The data directory: ``--data-dir``, ``$QUORUMSEAL_DATA_DIR``, or ``./quorumseal-coordinator``."""
 
     path: Path
     is_named: bool = True
-    """By the option, which the next command then needs, too."""
+    """Whether the directory came from ``--data-dir``. If so, suggested commands must repeat that option."""
 
     @classmethod
     def usual(cls) -> "DataDirectory":
+        """Return the data directory that is used when ``--data-dir`` is not given."""
         return cls(path=Path(os.environ.get("QUORUMSEAL_DATA_DIR") or DEFAULT_DIRECTORY), is_named=False)
 
     @property
     def settings_file(self) -> Path:
         return self.path / SETTINGS_FILE
 
-    def command(self, words: str) -> str:
-        """Return a command about this directory, ready to be pasted."""
-        return f"quorumseal {words}" + (f" --data-dir {shell_quote(str(self.path))}" if self.is_named else "")
+    def command(self, arguments: str) -> str:
+        """Return a complete ``quorumseal`` command for the user to paste, with ``--data-dir`` if needed."""
+        return f"quorumseal {arguments}" + (
+            f" --data-dir {shell_quote(str(self.path))}" if self.is_named else ""
+        )
 
     def complete(self, error: UserFacingError) -> UserFacingError:
-        """Name this directory in an error's command: the parts that refuse do not know it."""
+        """Add ``--data-dir`` to an error's suggested command, since lower layers do not know the path."""
         if error.command.startswith("quorumseal coordinator ") and "--data-dir" not in error.command:
             error.command = self.command(error.command.removeprefix("quorumseal "))
         return error
@@ -57,7 +63,7 @@ class DataDirectory(Frozen):
 
 @contextmanager
 def in_directory(option: str | None) -> Iterator[DataDirectory]:
-    """Yield the directory that a command works in."""
+    """Yield the data directory for a ``--data-dir`` value, and add it to the commands that errors suggest."""
     directory = DataDirectory(path=Path(option)) if option else DataDirectory.usual()
     try:
         yield directory
@@ -74,21 +80,23 @@ class DataDirOption:
 
 def add_directory_option(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "--data-dir", metavar="DIR", help=f"default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY}"
+        "--data-dir",
+        metavar="DIR",
+        help=f"the data directory (default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY})",
     )
 
 
 class CoordinatorSettings(Frozen):
-    """What a coordinator needs before it starts.  In the file, paths begin in its directory."""
+    """The contents of ``coordinator.toml``. Paths in the file are relative to the data directory."""
 
     directory: DataDirectory
     organisation: str
     listen: str
     address: str
-    """Where agents reach it; several have commas between them."""
+    """The comma-separated addresses that agents connect to."""
     database: Hidden[str]
     log_key: tuple[str, ...]
-    """Key sources: one, or two while it is replaced.  The policy says which one signs."""
+    """The log key's source, or several sources during a rotation. The policy determines which key signs."""
     passphrase_file: Path | None
     high_water_mark: Path
     tls_certificate: Path
@@ -99,9 +107,11 @@ class CoordinatorSettings(Frozen):
     max_calls: int | None
 
     def source_of(self, log_key: str) -> str:
+        """Resolve a ``log_key`` value against the data directory. An ssh-agent source stays unchanged."""
         return resolve_source(log_key, self.directory.path)
 
     def is_missing(self, log_key: str) -> bool:
+        """Return whether a ``log_key`` value refers to a file that does not exist."""
         source = self.source_of(log_key)
         return not source.startswith(SSH_AGENT) and not os.path.lexists(source)
 
@@ -109,29 +119,32 @@ class CoordinatorSettings(Frozen):
         if self.is_missing(log_key):
             raise UserFacingError(
                 "usage.settings",
-                f"The log's key {shell_quote(self.source_of(log_key))} is not there",
-                "Put your copy back, or correct log_key in the settings. If it is lost for good:",
+                f"The log key {shell_quote(self.source_of(log_key))} does not exist",
+                "Restore the key, or correct the log_key setting. If the key is lost, propose a new log:",
                 command="quorumseal coordinator restore FILE status.json --new-log",
             )
         return self.source_of(log_key)
 
     def open_log_key(self, log_key: str) -> PrivateKey:
+        """Load the private key for a ``log_key`` value, and check that it is an Ed25519 key."""
         key = unlock_key(self._require_source(log_key), self.passphrase_file)
         if key.public.scheme is not Scheme.ED25519:
-            reason = f"{shell_quote(log_key)} cannot sign a log: it is no plain Ed25519 key"
-            raise UserFacingError("usage.settings", reason, "Name another key.")
+            reason = f"{shell_quote(log_key)} cannot be the log key, because it is not a plain Ed25519 key"
+            raise UserFacingError("usage.settings", reason, "Use a different key.")
         return key
 
     def public_log_keys(self) -> list[Key]:
-        return [Key.of(read_public_key(self._require_source(each))) for each in self.log_key]
+        """Return the public keys of all configured log keys, in the order of the ``log_key`` setting."""
+        return [Key.of(read_public_key(self._require_source(source))) for source in self.log_key]
 
 
 def read_settings(directory: DataDirectory) -> CoordinatorSettings:
+    """Read and validate the ``coordinator.toml`` in a data directory."""
     if not os.path.lexists(directory.settings_file) and (
         os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
     ):
-        reason = f"There is no coordinator in {shell_quote(str(directory.path))}"
-        next_step = "Name its directory with --data-dir, or set one up: quorumseal coordinator init --help"
+        reason = f"{shell_quote(str(directory.path))} is not a coordinator's data directory"
+        next_step = 'Specify one with --data-dir. To create one, see "quorumseal coordinator init --help".'
         raise UserFacingError("usage.settings", reason, next_step)
     with reading_settings(directory.settings_file) as fields:
         return _read(fields, directory)
@@ -143,9 +156,9 @@ def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
 
     fields.require_known("organization", *{*CoordinatorSettings.__struct_fields__} - {"organisation"})
     if not are_reachable(fields.text("address")):
-        raise fields.invalid_field("address", "HOST:PORT, or several with commas between them")
+        raise fields.invalid_field("address", "HOST:PORT, or a comma-separated list of addresses")
     if not _texts(fields, "log_key"):
-        raise fields.invalid_field("log_key", "a key")
+        raise fields.invalid_field("log_key", "at least one key")
     published = _texts(fields, "publish_to") if "publish_to" in fields else ()
     return CoordinatorSettings(
         directory=directory,
@@ -158,7 +171,7 @@ def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
         high_water_mark=path("high_water_mark"),
         tls_certificate=path("tls_certificate"),
         tls_key=path("tls_key"),
-        publish_to=tuple(directory.path.absolute() / each for each in published),
+        publish_to=tuple(directory.path.absolute() / target for target in published),
         metrics=_address(fields, "metrics") if "metrics" in fields else None,
         log_format=fields.choice("log_format", LoggingFormat)
         if "log_format" in fields
@@ -168,7 +181,7 @@ def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
 
 
 def locate_database(text: str, start: Path) -> str:
-    """Return a server's address as it is, and a file's path from the root on."""
+    """Return a PostgreSQL URL unchanged, or make an SQLite path absolute by resolving it from ``start``."""
     file = text.removeprefix("sqlite:///")
     return text if "://" in file else str(start.absolute() / file)
 
@@ -184,16 +197,22 @@ def _texts(fields: FieldReader, name: str) -> tuple[str, ...]:
 
 
 def setting_line(name: str, value: str | list[str]) -> str:
+    """Format one setting as a line of TOML."""
     return f"{name} = {json.dumps(value, ensure_ascii=False)}"
 
 
 def change_setting(directory: DataDirectory, name: str, value: str | list[str]) -> None:
-    """Replace one setting; comments and all others stay as the operator wrote them."""
+    """Replace the value of one setting in the file, and preserve all comments and other settings."""
     written = rf"""(?m)^[ \t]*{name}[ \t]*=[ \t]*(\[[^]]*\]|"(\\.|[^"\\\n])+"|'[^'\n]+')"""
     text, found = re.subn(
         written, lambda _: setting_line(name, value), directory.settings_file.read_text(), count=1
     )
     if not found:
-        reason = f"{shell_quote(str(directory.settings_file))} has {name} in a form that cannot be changed"
-        raise UserFacingError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
+        reason = f"Cannot update {name} in {shell_quote(str(directory.settings_file))} automatically"
+        raise UserFacingError(
+            "usage.settings",
+            reason,
+            "Edit the file so that it contains this line:",
+            command=setting_line(name, value),
+        )
     replace_file(str(directory.settings_file), text.encode())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What systemd hears from the service of ``deploy/quorumseal-coordinator.service``."""
+"""Sends status notifications to systemd, for the service in ``deploy/quorumseal-coordinator.service``."""
 
 import os
 import socket
@@ -7,11 +7,11 @@ from contextlib import suppress
 
 
 def notify_systemd(*lines: str) -> None:
-    """Say how the service is, if anybody has asked for that."""
+    """Send lines such as ``READY=1`` to systemd. Do nothing if ``$NOTIFY_SOCKET`` is not set."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if not address.startswith(("/", "@")):
         return
-    # A socket's abstract name begins with a zero byte, for which the environment has an @.
+    # The name of an abstract socket starts with a NUL byte, which the environment variable writes as @.
     address = "\0" + address[1:] if address.startswith("@") else address
-    with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
-        told.sendto("\n".join(lines).encode(), os.fsencode(address))
+    with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
+        notify_socket.sendto("\n".join(lines).encode(), os.fsencode(address))

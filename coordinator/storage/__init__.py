@@ -1,8 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The database: SQLite in a file, or PostgreSQL.  It knows no rule.
+"""The database layer, for SQLite and PostgreSQL. It stores data and knows nothing about approval rules.
 
-``storage.Storage`` opens one and gives a ``transaction.Transaction``; ``tables`` says what is in it.
-``engines`` has the connections, and refuses those that could forget; ``writer_session`` lets one coordinator
-of several write.  ``location`` and ``replication`` help to tell a failover from a restore.
-``relocation`` copies one database into another; ``migrations`` upgrades one.
+``storage.Storage`` opens a database, checks its schema version and its organization, and hands out
+``transaction.Transaction`` objects. A transaction reads and writes log entries, the index that finds entries
+by label, attachments, and a small key-value store for data outside the log. ``tables`` defines the schema,
+and ``migrations`` upgrades older schemas.
+
+``engines`` manages the connection pools. It relies on ``sqlite`` and ``postgresql``, which reject any
+configuration that could lose a committed transaction in a power failure.
+
+Several coordinators can share a PostgreSQL database. ``writer_lock`` ensures that only one of them writes,
+and ``sessions`` shows which are connected. ``location`` and ``replication`` provide the facts that
+distinguish a failover from a restore. ``database_copy`` copies a whole database for backups and restores.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies a whole database into another one, of either kind.  What arrives is read back."""
+"""Copies a whole database to another SQLite or PostgreSQL database, and verifies the copy by reading it."""
 
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
@@ -17,37 +17,38 @@ from quorumseal.errors import UserFacingError
 
 _ROWS_PER_READ: Final = 256
 _ATTACHMENTS_PER_READ: Final = 8
-"""The largest have 16 MiB."""
+"""A single attachment can be as large as 16 MiB, so only a few are read at a time."""
 
 
-def copy_database(here: Engines, there: Engines) -> str | None:
-    """Copy everything as it is at one moment, even while a coordinator writes.
+def copy_database(source_engines: Engines, target_engines: Engines) -> str | None:
+    """Copy a consistent snapshot of all tables. A coordinator can keep writing to the source meanwhile.
 
-    Tables that PostgreSQL has there are moved to another schema, whose name is returned.
+    If the target is a PostgreSQL database that already has coordinator tables, they are moved to a new
+    schema, and the name of that schema is returned. Otherwise, the result is None.
     """
-    with here.reading() as source, there.writing_in_turn() as target:
-        aside = _put_tables_aside(target) if there.postgresql else None
+    with source_engines.reading() as source, target_engines.writing_serialized() as target:
+        old_schema = _move_tables_aside(target) if target_engines.postgresql else None
         for table in tables_of(source.execute(select(identity.c.version)).scalar_one()):
             table.create(target)
             sent = 0
             for rows in _read_rows(source, table):
                 target.execute(insert(table), [row._asdict() for row in rows])
-                sent += _sum_of(rows)
-            if sent != sum(map(_sum_of, _read_rows(target, table))):
+                sent += _checksum(rows)
+            if sent != sum(map(_checksum, _read_rows(target, table))):
                 raise UserFacingError(
                     "backup.unusable",
-                    f"the table {table.name} did not arrive as it was sent",
-                    "See what the database reports.",
+                    f"the copy of the table {table.name} does not match the original",
+                    "Check the database server's log for errors.",
                 )
         forget_location(target)
-    return aside
+    return old_schema
 
 
-def _put_tables_aside(connection: Connection) -> str | None:
+def _move_tables_aside(connection: Connection) -> str | None:
     if running := read_coordinators(connection):
         raise UserFacingError(
             "coordinator.running",
-            f"the coordinator on {running[0].machine} has the database open",
+            f"the coordinator on {running[0].machine} is still connected to the database",
             "Stop all coordinators first.",
         )
     found = inspect(connection)
@@ -62,10 +63,10 @@ def _put_tables_aside(connection: Connection) -> str | None:
 
 
 def _read_rows(connection: Connection, table: Table) -> Iterator[Sequence[Row[Any]]]:
-    most = _ATTACHMENTS_PER_READ if table is attachments else _ROWS_PER_READ
-    return connection.execute(select(table).execution_options(yield_per=most)).partitions()
+    batch_size = _ATTACHMENTS_PER_READ if table is attachments else _ROWS_PER_READ
+    return connection.execute(select(table).execution_options(yield_per=batch_size)).partitions()
 
 
-def _sum_of(rows: Sequence[Row[Any]]) -> int:
-    """A checksum that does not depend on their order."""
+def _checksum(rows: Sequence[Row[Any]]) -> int:
+    """Return a checksum of the rows that does not depend on their order."""
     return sum(int.from_bytes(sha256(repr(tuple(row)).encode()).digest()) for row in rows)

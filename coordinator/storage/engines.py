@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections that lose nothing that was acknowledged: configured, then checked.
+"""Database connection pools, configured and checked so that committed transactions are durable.
 
-Errors never contain stored data, such as reasons: they may be shown in the running log.
+Reads and writes use separate pools. SQLite allows one writer at a time, so write transactions start with
+``BEGIN IMMEDIATE``, and the read connections cannot write. On PostgreSQL, the separate pools keep long reads
+from delaying writes, and the writer thread has its own connections (see ``writer_lock``).
 
-SQLite takes one writer at a time: write transactions begin IMMEDIATE, and reads use connections that cannot
-write.  On PostgreSQL, the same two pools keep long reads away from writes.  A coordinator's writer has
-connections of its own (``writer_session``).
+Error messages can appear in the application log, so they must never contain stored data, such as the reason
+that a signer gave for a rejection.
 """
 
 import os
@@ -22,15 +23,15 @@ from sqlalchemy.exc import ArgumentError, InterfaceError, OperationalError, SQLA
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedError
-from coordinator.storage.files import open_own_file
+from coordinator.storage.files import open_private_file
 from coordinator.storage.postgresql import WRITE_TIMEOUTS, PostgresConnections
-from coordinator.storage.sessions import TURN_LOCK, RunningCoordinator, read_coordinators, read_lock_holder
+from coordinator.storage.sessions import WRITE_MUTEX, RunningCoordinator, read_coordinators, read_lock_holder
 from coordinator.storage.sqlite import sqlite_engine
 from quorumseal.errors import UserFacingError
 
 MAX_READ_CONNECTIONS: Final = 8
 _PROBE_BYTES: Final = 256 << 10
-"""More than a few decisions take."""
+"""The size of the test write that checks for free space. It is larger than a few approvals."""
 _WRITE_PROBE: Final = (
     "CREATE TEMPORARY TABLE quorumseal_room ON COMMIT DROP AS SELECT repeat('x', 1024) FROM "
     "generate_series(1, 256)"
@@ -39,11 +40,11 @@ _DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 _LOCK_TIMEOUT: Final = "55P03"
 _READ_ONLY: Final = "25006"
 _UNAVAILABLE: Final = (OperationalError, InterfaceError, PoolTimeoutError)
-"""Errors that say that the database is away or full, not that a query was wrong."""
+"""Exceptions that mean that the database is unreachable or full, rather than that a query was invalid."""
 
 
 class Engines:
-    """The two pools of connections to one database."""
+    """The read pool and the write pool for one database."""
 
     def __init__(self, database: str) -> None:
         self.url, self.file = read_url(database), file_of(database)
@@ -55,42 +56,44 @@ class Engines:
             self._reads = pool({}, pool_size=MAX_READ_CONNECTIONS, isolation_level="REPEATABLE READ")
         else:
             _create_file(self.file)
-            # The threads of this process wait for the one connection, and not in SQLite's busy handler.
+            # With a single connection, threads queue in the pool instead of polling in SQLite's busy handler.
             self._writes = sqlite_engine(self.url, connections=1, query_only=False)
             self._reads = sqlite_engine(self.url, connections=MAX_READ_CONNECTIONS, query_only=True)
 
     @contextmanager
     def reading(self) -> Iterator[Connection]:
+        """Open a read transaction that sees a consistent snapshot of the database."""
         with self.translating_errors(), self._reads.begin() as connection:
             yield connection
 
     @contextmanager
     def writing(self) -> Iterator[Connection]:
-        """One durable transaction: committed when the block ends, undone when it raises."""
+        """Open a write transaction that commits when the block ends, or rolls back if the block raises."""
         with self.translating_errors(), self._writes.begin() as connection:
             yield connection
 
     @contextmanager
-    def writing_in_turn(self) -> Iterator[Connection]:
+    def writing_serialized(self) -> Iterator[Connection]:
+        """Open a write transaction that is serialized with those of other processes by ``WRITE_MUTEX``."""
         with self.writing() as connection:
             if self.postgresql:
-                connection.execute(select(func.pg_advisory_xact_lock(TURN_LOCK)))
+                connection.execute(select(func.pg_advisory_xact_lock(WRITE_MUTEX)))
             yield connection
 
-    def check_room(self) -> None:
-        """Write as much as a few decisions take, and keep nothing."""
-        with self.writing_in_turn() as connection:
-            # For SQLite, a commit that changes nothing.
+    def check_free_space(self) -> None:
+        """Make a temporary test write, and raise ``CannotWriteError`` if the database is full or down."""
+        with self.writing_serialized() as connection:
+            # On SQLite, this forces a commit without changing any data.
             connection.exec_driver_sql(_WRITE_PROBE if self.postgresql else "PRAGMA user_version = 0")
         if self.file is not None:
             try:
-                with TemporaryFile(dir=self.file.parent) as room:
-                    room.write(bytes(_PROBE_BYTES))
+                with TemporaryFile(dir=self.file.parent) as probe:
+                    probe.write(bytes(_PROBE_BYTES))
             except OSError as error:
                 raise CannotWriteError(error.strerror or str(error)) from error
 
     def coordinators(self) -> list[RunningCoordinator]:
-        """Return those that are connected to PostgreSQL; a file knows of none."""
+        """Return the coordinators that are connected to PostgreSQL. For SQLite, the list is always empty."""
         if not self.postgresql:
             return []
         with self.reading() as connection:
@@ -102,7 +105,7 @@ class Engines:
 
     @contextmanager
     def translating_errors(self) -> Iterator[None]:
-        """Raise errors that other packages know, instead of the database's own errors."""
+        """Convert SQLAlchemy exceptions to ``StorageFailedError``, which other packages can handle."""
         try:
             yield
         except SQLAlchemyError as error:
@@ -113,57 +116,60 @@ class Engines:
                 raise self._find_lock() from error
             if isinstance(error, _UNAVAILABLE) or sqlstate == _READ_ONLY:
                 raise CannotWriteError(reason) from error
-            next_step, command = "See what the database reports.", ""
+            next_step, command = "Check the database's log for details.", ""
             if getattr(original, "sqlite_errorcode", None) in _DAMAGED:
-                next_step, command = "Stop the coordinator, and bring it back:", RESTORE
+                next_step, command = "Stop the coordinator, and restore the database:", RESTORE
             raise StorageFailedError(
-                "coordinator.storage", f"the database refused: {reason}", next_step, command=command
+                "coordinator.storage", f"the database reported an error: {reason}", next_step, command=command
             ) from error
 
     def _find_lock(self) -> CannotWriteError:
-        """Say which session locks the log, and how to end it."""
+        """Return an error that identifies the session that has locked the log, and says how to end it."""
         with suppress(SQLAlchemyError), self._reads.begin() as connection:
             if (session := read_lock_holder(connection)) is not None:
-                return CannotWriteError(str(session), f"End it: SELECT pg_terminate_backend({session.pid})")
-        return CannotWriteError("another session has locked the log", "Wait for it: it may be a pg_dump.")
+                query = f"SELECT pg_terminate_backend({session.pid})"
+                return CannotWriteError(str(session), f"To end that session, run this SQL: {query}")
+        return CannotWriteError("another session has locked the log", "Wait for it. It may be pg_dump.")
 
 
 def read_url(database: str) -> URL:
-    """Read a database's address; a wrong one is not repeated, since it may contain a password."""
+    """Parse a database path or URL. The error does not quote the value, which may contain a password."""
     if database and "://" not in database:
         return URL.create("sqlite+pysqlite", database=str(Path(database).absolute()))
     with suppress(ArgumentError, ValueError):
         url = make_url(database)
         match url.get_backend_name():
-            # A second @ would make a part of the password the host.
+            # With a second @, part of the password would be parsed as the host name.
             case "postgresql" if database.count("@") < 2:
                 return url.set(drivername="postgresql+psycopg")
             case "sqlite" if url.database and url.database != ":memory:":
                 return read_url(url.database)
     raise UserFacingError(
         "usage.database",
-        "the database is neither a file nor postgresql://…",
-        "Correct it; write %40 for an @ in a name or password.",
+        "the database must be a file path or a URL that starts with postgresql://",
+        "Correct the value. If the user name or password contains an @, write it as %40.",
     )
 
 
 def file_of(database: str) -> Path | None:
+    """Return the path of an SQLite database, or None for a PostgreSQL database."""
     url = read_url(database)
     return Path(str(url.database)) if url.get_backend_name() == "sqlite" else None
 
 
 def address_of(database: str) -> str:
-    """Return what may be shown: no password."""
+    """Return the database's path or URL without any password, for use in messages."""
     url = read_url(database).difference_update_query(["password", "sslpassword"])
     return str(file_of(database) or url.set(drivername="postgresql").render_as_string(hide_password=True))
 
 
 def _create_file(file: Path) -> None:
-    if file.exists():  # closing a descriptor would drop the locks of this process's other connections
+    # Closing any descriptor for the file would release the POSIX locks of this process's other connections.
+    if file.exists():
         return
     try:
-        os.close(open_own_file(file))
+        os.close(open_private_file(file))
     except OSError as error:
         raise CannotWriteError(
-            f"{file}: {error.strerror}", "Check that you may write in its directory."
+            f"{file}: {error.strerror}", "Check that you have write permission for its directory."
         ) from None

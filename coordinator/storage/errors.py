@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a database fails.  Its own words may name its address: they are for the operator, and never facts."""
+"""Exceptions for database failures.
+
+A database driver's message can reveal the database's host name. It therefore goes only into the error's text,
+which the operator sees, and never into the error's facts, which are sent to callers.
+"""
 
 from typing import Final
 
@@ -10,7 +14,7 @@ from quorumseal.errors import UserFacingError
 RESTORE: Final = "quorumseal coordinator restore FILE"
 
 DriverError = SQLAlchemyError
-"""What a transaction's methods raise.  Let it pass: it ends the transaction, which translates it."""
+"""The exception that ``Transaction`` methods raise. Do not catch it: it must abort the transaction."""
 
 
 class StorageFailedError(UserFacingError):
@@ -18,26 +22,26 @@ class StorageFailedError(UserFacingError):
 
 
 class CannotWriteError(StorageFailedError):
-    """The database is out of reach or full: nothing is written until that is over."""
+    """The database or the high-water mark file is unreachable or full, so writing is suspended."""
 
     def __init__(self, reason: str, next_step: str = "", *, what: str = "the database") -> None:
         super().__init__(
             "coordinator.cannot_write",
-            f"{what} cannot be used: {reason}",
-            next_step or "See that it is reachable, and that its disk has room.",
+            f"cannot use {what}: {reason}",
+            next_step or "Check that the database is reachable and that its disk has free space.",
         )
 
 
 class StandbyError(UserFacingError):
-    """Another coordinator may write to this database."""
+    """This coordinator does not hold the writer lock, so another coordinator may be writing."""
 
     def __init__(self) -> None:
         super().__init__(
             "coordinator.standby",
-            "this coordinator stands by",
-            "It takes over by itself when the database is there and no other coordinator writes.",
+            "this coordinator is a standby",
+            "It takes over automatically when the database is reachable and no other coordinator is active.",
         )
 
 
 class WriteConflictError(Exception):
-    """The log has another head than the one that was to be followed."""
+    """Another process changed the log head after this process read it."""

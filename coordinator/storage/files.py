@@ -1,18 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files that the coordinator makes: for their owner alone, and durable."""
+"""Helpers for creating files that are durable and accessible only to their owner."""
 
 import os
 from pathlib import Path
 
 
-def open_own_file(path: Path) -> int:
-    """Return a descriptor for reading and writing; a missing file is made, and its name is durable."""
+def open_private_file(path: Path) -> int:
+    """Open a file for reading and writing, and return its descriptor.
+
+    If the file does not exist, it is created with mode 0600, and its directory is synced to disk.
+    """
     try:
         descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR | os.O_CLOEXEC, 0o600)
     except FileExistsError:
         return os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
-        if os.geteuid() == 0:  # a service runs as a user of its own, and has to write what root has made
+        # The service runs as an unprivileged user, which must be able to write files that root created.
+        if os.geteuid() == 0:
             directory = path.parent.stat()
             os.fchown(descriptor, directory.st_uid, directory.st_gid)
         sync_to_disk(path.parent)
@@ -23,6 +27,7 @@ def open_own_file(path: Path) -> int:
 
 
 def sync_to_disk(path: Path) -> None:
+    """Call ``fsync`` on a file or directory."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)

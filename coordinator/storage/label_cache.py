@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the writer has found by label.  It alone appends, so that stays true for as long as it writes."""
+"""An in-memory cache of log entries by label (index key).
+
+The cache is valid only while its owner is the only process that appends to the log.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -7,25 +10,28 @@ from typing import Final
 from quorumseal.rules.log_store import StoredEntry
 
 MAX_CACHED_BYTES: Final = 4 << 20
-"""Of entries as they are stored; in memory each of these bytes takes about five."""
+"""The cache limit, in bytes of stored entries. Parsed entries use about five times as much memory."""
 _BYTES_PER_LABEL: Final = 100
 
 
 class LabelCache:
-    """All stored entries of some labels.  When it is full it starts anew, and what is hot is soon back."""
+    """Maps each cached label to all of its stored entries. When the cache is full, it is cleared."""
 
     def __init__(self) -> None:
         self._found: dict[str, list[StoredEntry]] = {}
         self._bytes = 0
 
     def find(self, label: str) -> Sequence[StoredEntry] | None:
+        """Return all entries with this label, or None if the label is not cached."""
         return self._found.get(label)
 
     def keep(self, label: str, found: Sequence[StoredEntry]) -> None:
+        """Cache a label. ``found`` must contain every stored entry that has the label."""
         self._found[label] = [*found]
         self._count(_BYTES_PER_LABEL + sum(len(stored.entry.data) for stored in found))
 
     def add(self, label: str, logged: StoredEntry) -> None:
+        """Append a newly stored entry to a label's entries, if that label is cached."""
         if label in self._found:
             self._found[label].append(logged)
             self._count(len(logged.entry.data))

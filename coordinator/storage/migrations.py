@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How the tables of each older version become those of the next.
+"""Schema migrations, each of which upgrades the database by one version.
 
-To change a table, or the form of a label, paper or snapshot: raise ``tables.VERSION``, add a migration here,
-and keep the tables as they were in ``tables_of``.  A migration that was released never changes, and neither
-does ``identity``: by it, every version knows a newer one.
+To change a table, or the format of a label, a key-value item, or the snapshot: increase ``tables.VERSION``,
+add a migration here, and keep the old table definitions in ``tables_of``. Never change a migration that has
+been released. Never change the ``identity`` table either, because older programs read it to recognize a newer
+database.
 """
 
 from typing import TYPE_CHECKING, Final
@@ -25,15 +26,16 @@ _HEAD_1: Final = Table(
 
 
 def tables_of(version: int) -> list[Table]:
-    """A backup keeps its database's version, so that the older program can go back to it."""
+    """Return the tables of a schema version. Backups keep their version, so that a downgrade can use them."""
     return [*{**metadata.tables, **({"head": _HEAD_1} if version < 2 else {})}.values()]
 
 
-def _give_the_head_a_constant_key(operations: "Operations") -> None:
-    """The key was the size, so each commit wrote an index as well.
+def _give_head_a_constant_key(operations: "Operations") -> None:
+    """Migrate from version 1, where the primary key was the log size and every commit updated its index.
 
-    The size gets another name, too.  Version 1 looks at the version only when it starts: a standby that slept
-    through the upgrade would write on.  Now it fails at its first statement.
+    The size column is also renamed on purpose. A version 1 coordinator checks the schema version only at
+    startup, so a standby that was suspended during the upgrade would otherwise keep writing. With the new
+    name, its first SQL statement fails.
     """
     with operations.batch_alter_table("head") as head:
         head.drop_constraint("head_key", type_="primary")
@@ -42,19 +44,20 @@ def _give_the_head_a_constant_key(operations: "Operations") -> None:
         head.create_primary_key("head_key", ["one"])
 
 
-_MIGRATIONS: Final = {1: _give_the_head_a_constant_key}
-"""By the version that each begins with."""
+_MIGRATIONS: Final = {1: _give_head_a_constant_key}
+"""The migrations, keyed by the version that they upgrade from."""
 
 
 def migrate(connection: Connection) -> None:
-    """Bring the tables to this version, in the caller's transaction: both databases can take all back."""
-    from alembic.migration import MigrationContext  # only who migrates waits for this import
+    """Upgrade the schema to the current version in the caller's transaction, so that it is atomic."""
+    from alembic.migration import MigrationContext  # Alembic is slow to import and rarely needed.
     from alembic.operations import Operations
 
-    if connection.dialect.name == "postgresql":  # every transaction reads it, so all others wait
+    # Every transaction reads this table, so locking it blocks all other transactions.
+    if connection.dialect.name == "postgresql":
         connection.exec_driver_sql("LOCK TABLE identity")
     operations = Operations(MigrationContext.configure(connection))
     for version in range(connection.execute(select(identity.c.version)).scalar_one(), VERSION):
         _MIGRATIONS[version](operations)
     connection.execute(update(identity).values(version=VERSION))
-    find_organization(connection, None)  # refuses what is not whole
+    find_organization(connection, None)  # This raises an error if the result is incomplete.

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections to PostgreSQL: they refuse a server that could forget what it confirmed.
+"""PostgreSQL connections, which reject a server whose settings could lose committed transactions.
 
-Nothing here outlasts a transaction, because a pooler may give each transaction a different session.
+This module keeps no session state between transactions, because a connection pooler such as PgBouncer may run
+each transaction in a different session.
 """
 
 import os
@@ -18,33 +19,33 @@ from coordinator.storage.errors import StorageFailedError
 from quorumseal.errors import UserFacingError
 
 MAX_SILENCE_SECONDS: Final = 5
-"""After this many seconds of silence, PostgreSQL ends a transaction that writes."""
-# With one of these off, a server that loses power may lose what it confirmed.
+"""How long a write transaction can be idle before PostgreSQL terminates it."""
+# If any of these settings is off, a power failure can lose committed transactions.
 _MUST_BE_ON: Final = ("fsync", "full_page_writes", "synchronous_commit")
 _NETWORK: Final = {
     "connect_timeout": MAX_SILENCE_SECONDS,
-    "tcp_user_timeout": 1000 * MAX_SILENCE_SECONDS,  # ends a connection that does not deliver queries
-    "keepalives_idle": 2,  # notices a dead server while a query runs
+    "tcp_user_timeout": 1000 * MAX_SILENCE_SECONDS,  # Drops a connection that cannot deliver a query.
+    "keepalives_idle": 2,  # Detects a dead server while a query is running.
     "keepalives_interval": 1,
     "keepalives_count": 3,
 }
 WRITE_TIMEOUTS: Final = {
-    "lock_timeout": 3,  # a statement can wait twice, and still end before GIVE_UP_SECONDS
+    "lock_timeout": 3,  # A statement can wait twice and still finish within GIVE_UP_SECONDS.
     "idle_in_transaction_session_timeout": MAX_SILENCE_SECONDS,
     "tcp_user_timeout": MAX_SILENCE_SECONDS,
 }
-"""Seconds, for transactions that write: a client that freezes in a transaction must not stop others."""
+"""Timeouts for write transactions, in seconds. They keep a frozen client from blocking other clients."""
 
 
 class PostgresConnections:
-    """All connections of one process to a PostgreSQL database."""
+    """Creates PostgreSQL connection pools, and tracks their connections so that all can be aborted."""
 
     def __init__(self, url: URL) -> None:
         self._url = url
         self._open: MutableSet[Any] = WeakSet()
 
     def engine(self, settings: Mapping[str, int], **pool: Any) -> Engine:
-        """Return a pool of connections; ``settings`` are those of each transaction, in seconds."""
+        """Create a connection pool. ``settings`` maps each per-transaction timeout to a value in seconds."""
         options = {key: value for key, value in _NETWORK.items() if key not in self._url.query}
         unprepared = {"prepare_threshold": None}  # A prepared statement belongs to one session.
         try:
@@ -52,8 +53,8 @@ class PostgresConnections:
         except ImportError:
             raise UserFacingError(
                 "usage.extra",
-                "the driver for PostgreSQL is not installed",
-                "Install it, in the checkout that you installed from:",
+                "the PostgreSQL driver is not installed",
+                "To install it, run this command in your Quorumseal source directory:",
                 command="pipx install --force '.[agent,coordinator,postgresql]'",
             ) from None
 
@@ -73,11 +74,11 @@ class PostgresConnections:
 
         return engine
 
-    def cut(self) -> None:
-        """End every connection at once: a thread that waits for an answer gets an error instead."""
+    def abort_all(self) -> None:
+        """Shut down every connection's socket, so that threads blocked on the database get an error."""
         for connection in [*self._open]:
-            with suppress(Exception), socket.socket(fileno=os.dup(connection.fileno())) as line:
-                line.shutdown(socket.SHUT_RDWR)
+            with suppress(Exception), socket.socket(fileno=os.dup(connection.fileno())) as raw_socket:
+                raw_socket.shutdown(socket.SHUT_RDWR)
 
 
 def _require_durable(cursor: Any) -> None:
@@ -85,13 +86,14 @@ def _require_durable(cursor: Any) -> None:
         if cursor.execute(f"SHOW {name}").fetchone() == ("off",):
             raise StorageFailedError(
                 "coordinator.storage_unsafe",
-                f"PostgreSQL has {name} = off: it could forget what it confirmed",
-                f"Set {name} = on in postgresql.conf, or for this user.",
+                f"PostgreSQL has {name} = off, so it could lose committed transactions",
+                f"Set {name} = on in postgresql.conf, or for the coordinator's database user.",
             )
 
 
 @contextmanager
 def closed_on_error(connection: Any) -> Iterator[None]:
+    """Close the connection if the block raises an exception."""
     try:
         yield
     except BaseException:

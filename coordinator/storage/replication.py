@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator can find out about PostgreSQL's streaming replication.
+"""Queries about PostgreSQL's streaming replication.
 
-Replication below PostgreSQL, such as a managed service's replicated storage, is invisible here.
+Replication at a lower layer, such as a managed service's replicated storage, cannot be detected here.
 """
 
 import secrets
@@ -20,16 +20,16 @@ _COUNT_REPLICAS: Final = f"""
 
 
 def is_synchronous(connection: Connection) -> bool:
-    """Return whether a commit waits until a replica has it."""
+    """Return whether the database waits for a replica to receive each commit before it reports success."""
     return connection.dialect.name == "postgresql" and bool(
         connection.exec_driver_sql(_IS_SYNCHRONOUS).scalar()
     )
 
 
 def count_replicas(connection: Connection) -> int:
-    """Return how many replicas are connected, without those that cannot confirm a synchronous commit.
+    """Return the number of connected replicas. With synchronous replication, asynchronous ones are excluded.
 
-    A user without ``pg_read_all_stats`` cannot see the state of a replica, so every replica counts then.
+    A user without ``pg_read_all_stats`` cannot see a replica's state. In that case, every replica is counted.
     """
     if connection.dialect.name != "postgresql":
         return 0
@@ -39,8 +39,10 @@ def count_replicas(connection: Connection) -> int:
 def force_replication(connection: Connection) -> None:
     """Make this transaction's commit wait until everything that it has read is replicated.
 
-    PostgreSQL can expose a commit that no replica has, for example after it ended the session that waited for
-    the replica.  Only a transaction that really writes waits for the replica, and replication is in order.
+    PostgreSQL can expose a commit that no replica has, for example after it terminated the session that was
+    waiting for the replica. Only a transaction that writes data waits for the replica, so this function
+    inserts and deletes a row. Because replication preserves order, all earlier commits are then replicated
+    too.
     """
     if connection.dialect.name == "postgresql":
         probe = {"kind": "replication probe", "name": secrets.token_hex(16)}

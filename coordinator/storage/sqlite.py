@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections to an SQLite file: they refuse a file system that could forget what it confirmed."""
+"""SQLite connections, which fail if the settings that make commits durable cannot be enabled."""
 
 import fcntl
 import os
@@ -10,12 +10,12 @@ from typing import Final
 
 from sqlalchemy import URL, Connection, Engine, create_engine, event
 
-from coordinator.storage.files import open_own_file
+from coordinator.storage.files import open_private_file
 from coordinator.storage.postgresql import closed_on_error
 from quorumseal.errors import UserFacingError
 
 BUSY_MILLISECONDS: Final = 10_000
-# The pragma, the value to set, and the value that it must have then.
+# Each row has a pragma's name, the value to set, and the value that SQLite must report afterward.
 _PRAGMAS: Final = (
     ("journal_mode", "WAL", "wal"),
     ("synchronous", "FULL", 2),
@@ -27,11 +27,12 @@ _PRAGMAS: Final = (
 
 
 def sqlite_engine(url: URL, *, connections: int, query_only: bool) -> Engine:
+    """Create a connection pool. If ``query_only`` is true, its connections cannot write."""
     engine = create_engine(url, pool_size=connections, max_overflow=0, hide_parameters=True)
 
     @event.listens_for(engine, "connect")
     def on_connect(connection: sqlite3.Connection, _: object) -> None:
-        connection.isolation_level = None  # transactions begin where this module says
+        connection.isolation_level = None  # Disable implicit transactions, because on_begin starts them.
         with closed_on_error(connection):
             _set_pragmas(connection)
         if query_only:
@@ -45,24 +46,25 @@ def sqlite_engine(url: URL, *, connections: int, query_only: bool) -> Engine:
 
 
 def lock_file(database: Path) -> int:
-    """Return a descriptor that keeps other coordinators away while it is open.
+    """Take the exclusive lock for an SQLite database, and return the descriptor that holds the lock.
 
-    The lock is on a file of its own: closing any descriptor of the database would drop SQLite's locks.
+    The lock is on a separate file, because closing any descriptor for the database file would release
+    SQLite's own locks.
     """
     real = database.resolve()
     try:
-        descriptor = open_own_file(real.with_name(f"{real.name}.lock"))
+        descriptor = open_private_file(real.with_name(f"{real.name}.lock"))
     except OSError as error:
-        reason = f"nothing can be written to {real.parent}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check that you may write in that directory.") from None
+        reason = f"cannot write to {real.parent}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Check the permissions of that directory.") from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
         os.close(descriptor)
         raise UserFacingError(
             "coordinator.running",
-            f"a coordinator already runs on {database}",
-            "Stop that one first. Standbys need PostgreSQL.",
+            f"a coordinator is already running on {database}",
+            "Stop the running coordinator first. To run a standby, you need PostgreSQL.",
         ) from None
     return descriptor
 
@@ -70,7 +72,7 @@ def lock_file(database: Path) -> int:
 def _set_pragmas(connection: sqlite3.Connection) -> None:
     for name, value, _ in _PRAGMAS:
         if name == "journal_mode":
-            # A new file begins with a rollback journal; EXTRA synchronises its directory, too.
+            # A new file starts with a rollback journal. EXTRA also syncs the journal's directory.
             connection.execute("PRAGMA synchronous = EXTRA")
             _use_write_ahead_log(connection)
         else:
@@ -80,13 +82,13 @@ def _set_pragmas(connection: sqlite3.Connection) -> None:
         if got != expected:
             raise UserFacingError(
                 "coordinator.storage_unsafe",
-                f"SQLite has to have {name} = {expected} here, and keeps {got}",
+                f"SQLite must use {name} = {expected}, but the value is still {got}",
                 "Put the database on a local file system that supports write-ahead logging.",
             )
 
 
 def _use_write_ahead_log(connection: sqlite3.Connection) -> None:
-    """Change the journal of a new file; SQLite refuses one of two that do so at once, without waiting."""
+    """Switch to WAL mode, with retries: if two connections switch at once, SQLite fails one immediately."""
     end = time.monotonic() + BUSY_MILLISECONDS / 1000
     while True:
         try:

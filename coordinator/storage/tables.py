@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tables, and the error of a database that has others."""
+"""The database schema, and the checks that reject an incompatible or incomplete database."""
 
 from typing import Final
 
@@ -22,10 +22,10 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 FORMAT: Final = 1
 VERSION: Final = 2
-"""Of the tables, and of the labels, papers and snapshot in them.  ``migrations`` leads here."""
+"""The schema version. It also covers the formats of labels, key-value items, and the snapshot."""
 
 metadata: Final = MetaData(naming_convention={"pk": "%(table_name)s_key"})
-# SQLite makes only its own INTEGER the key that rows are ordered by.
+# SQLite uses a primary key as the row ID only if the column's type is exactly INTEGER.
 _POSITION: Final = BigInteger().with_variant(Integer, "sqlite")
 
 identity: Final = Table(
@@ -56,7 +56,7 @@ entries: Final = Table(
     "entries",
     metadata,
     Column("position", _POSITION, primary_key=True, autoincrement=False),
-    Column("nodes", LargeBinary, nullable=False),  # its leaf, and the subtrees that it completes
+    Column("nodes", LargeBinary, nullable=False),  # The entry's leaf hash and the subtrees that it completes.
     Column("data", LargeBinary, nullable=False),
 )
 labels: Final = Table(
@@ -72,6 +72,7 @@ attachments: Final = Table(
     Column("digest", Text, primary_key=True),
     Column("data", LargeBinary, nullable=False),
 )
+# This table is the key-value store for data outside the log, such as invitations and add-on state.
 papers: Final = Table(
     "papers",
     metadata,
@@ -88,31 +89,37 @@ _TABLE_OF_FORMAT_0: Final = "log_head"
 
 
 class OlderDatabaseError(UserFacingError):
-    """Until it is upgraded, it can only be backed up or replaced."""
+    """The database has an older schema. Until it is upgraded, it can only be backed up or replaced."""
 
     def __init__(self, version: int) -> None:
         super().__init__(
             "coordinator.database_older",
-            "an older quorumseal made this database",
-            "Stop all older coordinators. Then this backs it up, and upgrades it:",
+            "this database was created by an older version of Quorumseal",
+            "Stop all coordinators that run the older version. Then, to back up and upgrade the database:",
             command="quorumseal coordinator run",
         )
         self.version = version
 
 
 def find_organization(connection: Connection, expected: str | None) -> str | None:
-    """Return whose database this is, or None without tables; refuse one that no coordinator may use."""
+    """Validate the database, and return the name of its organization, or None if it has no tables.
+
+    Raises:
+        OlderDatabaseError: The database needs an upgrade.
+        UserFacingError: The database is incomplete, has an unsupported format, or belongs to an organization
+            other than ``expected``.
+    """
     names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
     if _TABLE_OF_FORMAT_0 in names:
         raise UserFacingError(
             "coordinator.database_format",
-            "this database is of format 0, which this quorumseal does not read",
-            "Name an empty database, and found the organization anew.",
+            "this database uses format 0, which this version of Quorumseal cannot read",
+            "Specify an empty database, and create the organization again.",
         )
-    whole = {*metadata.tables}
-    if connection.dialect.name == "postgresql":  # a restored dump adds the keys last
-        whole |= {f"{name}_key" for name in metadata.tables}
-    if not whole & names:
+    required = {*metadata.tables}
+    if connection.dialect.name == "postgresql":  # Restoring a dump creates the primary keys last.
+        required |= {f"{name}_key" for name in metadata.tables}
+    if not required & names:
         return None
     columns = select(identity.c.format, identity.c.version, identity.c.organisation)
     row = connection.execute(columns).first() if identity.name in names else None
@@ -124,29 +131,31 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
         raise UserFacingError(
             "coordinator.other_organization",
             f"this database belongs to {shell_quote(row.organisation)}, not to {expected}",
-            "Name this organization's own database.",
+            "Specify the database that belongs to this organization.",
         )
     if row.version < VERSION:
         raise OlderDatabaseError(row.version)
-    if not whole <= names or not _ends_at_its_head(connection):
+    if not required <= names or not _ends_at_its_head(connection):
         raise incomplete()
     return str(row.organisation)
 
 
 def newer_database() -> UserFacingError:
+    """Return the error for a database whose schema is newer than this program supports."""
     return UserFacingError(
         "coordinator.database_format",
-        "a newer quorumseal made or upgraded this database",
-        "Install the newer one here, too, in its checkout:",
+        "this database was created or upgraded by a newer version of Quorumseal",
+        "To install the newer version on this server too, run this command in its source directory:",
         command="pipx install --force '.[agent,coordinator,postgresql]'",
     )
 
 
 def incomplete() -> UserFacingError:
+    """Return the error for a database with missing or inconsistent data."""
     return UserFacingError(
         "coordinator.incomplete",
-        "parts of this database are missing, as after a restore that broke off",
-        "Restore it again:",
+        "parts of this database are missing, possibly because a restore was interrupted",
+        "To restore the database again:",
         command=RESTORE,
     )
 

@@ -1,18 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The right to write the log, which one coordinator has at a time.
+"""The writer lock, which ensures that only one coordinator at a time can append to the log.
 
-On PostgreSQL, each coordinator keeps one transaction open, and the writer holds an advisory lock in it.  A
-transaction is the one thing that a connection pooler never shares, so the lock also works with transaction
-pooling.  PostgreSQL frees the lock as soon as the process dies, or when it has been silent for too long.  The
-open transaction reads no table of the log and writes nothing, so it does not hold back ``VACUUM``.
+On PostgreSQL, each coordinator keeps one transaction open, and the active coordinator holds an advisory lock
+in that transaction. A connection pooler never shares a transaction between clients, so the lock also works
+with transaction pooling. PostgreSQL releases the lock when the process dies, or when the transaction has been
+idle for too long. The open transaction reads no log tables and writes nothing, so it does not delay
+``VACUUM``.
 
-The log is written over a second connection.  Each transaction there first checks that the lock is still held
-on the same server (fencing), so a coordinator that has lost the lock cannot write, whatever it believes.
+The log is written over a second connection. Each transaction on that connection first checks that the lock is
+still held on the same server (fencing). A coordinator that has lost the lock therefore cannot write, even if
+it has not yet noticed the loss.
 
-A former primary can stay up after a failover, together with the lock on it.  With synchronous replication it
-can no longer commit a write, so the writer must commit one every few seconds (a heartbeat) to keep its role.
-If the former primary still has a replica, heartbeats succeed.  A separate thread therefore opens a new
-connection every few seconds, which reaches the current primary, and looks for the lock there.
+After a failover, the former primary can keep running, and the lock on it stays held. With synchronous
+replication, that server can no longer commit writes, so the writer must commit a heartbeat write every few
+seconds to remain active. However, heartbeats still succeed if the former primary still has a replica. A
+separate thread therefore opens a new connection every few seconds, which reaches the current primary, and
+checks that the lock is held there.
 """
 
 import math
@@ -36,7 +39,7 @@ from coordinator.storage.sessions import (
     FOLLOWER_LOCK,
     PROGRAM_NAME,
     SERVING_LOCK,
-    TURN_LOCK,
+    WRITE_MUTEX,
     WRITER_LOCK,
     end_silent_writer,
     has_other_coordinator,
@@ -46,18 +49,22 @@ from coordinator.storage.sessions import (
 from coordinator.storage.sqlite import lock_file
 
 GIVE_UP_SECONDS: Final = 8
-"""A writer that gets no answer for so long stops serving: callers then ask the next coordinator."""
+"""How long the writer waits for the database before it stops serving, so that callers try a standby."""
 _LOCK_TIMEOUTS: Final = dict.fromkeys(
     ("idle_in_transaction_session_timeout", "tcp_user_timeout"), GIVE_UP_SECONDS
 )
-"""The writer counts from its last query and PostgreSQL from the answer, so the writer gives up first."""
+"""The lock's timeouts. The writer gives up first: it counts from its query, and PostgreSQL from the reply."""
 _RENEW_SECONDS: Final = 1.0
 _HEARTBEAT_SECONDS: Final = 2.0
 _PROBE_SECONDS: Final = 4.0
 
 
 class SqliteWriterLock:
-    """On SQLite: the first process has the right until it ends, and a second one is refused."""
+    """The writer lock for SQLite: a file lock that the first process holds until it exits.
+
+    SQLite does not support standbys, so a second process gets an error. The methods mirror those of
+    ``PostgresWriterLock``.
+    """
 
     def __init__(self, engines: Engines, file: Path) -> None:
         self._engines, self._file = engines, file
@@ -67,7 +74,7 @@ class SqliteWriterLock:
     def is_writer(self) -> bool:
         return self._lock is not None
 
-    def try_lock(self, *, has_key: bool) -> bool:  # noqa: ARG002 - nobody stands by
+    def try_lock(self, *, has_key: bool) -> bool:  # noqa: ARG002 - SQLite has no standbys
         if self._lock is None:
             self._lock = lock_file(self._file)
         return True
@@ -76,17 +83,17 @@ class SqliteWriterLock:
         return self._engines.writing()
 
     def begin_as_standby(self) -> AbstractContextManager[Connection]:
-        """Nobody stands by, because ``try_lock`` succeeds or raises."""
+        """Begin a transaction. This is never needed, because ``try_lock`` either succeeds or raises."""
         return self._engines.writing()
 
     def announce_serving(self) -> None:
-        """No other coordinator could ask."""
+        """Do nothing, because no other coordinator can use the same SQLite database."""
 
-    def compare_with_others(self, *, has_key: bool) -> None:
-        """A file has no clock of its own, and nobody stands by."""
+    def yield_to_healthier_standby(self, *, has_key: bool) -> None:
+        """Do nothing, because SQLite has no server clock to compare with and no standby to yield to."""
 
-    def give_way(self) -> None:
-        """Nobody stands by."""
+    def release(self) -> None:
+        """Do nothing, because SQLite has no standby that could take over."""
 
     def close(self) -> None:
         if self._lock is not None:
@@ -95,9 +102,10 @@ class SqliteWriterLock:
 
 
 class PostgresWriterLock:
-    """On PostgreSQL: the writer's lock, and the connection for the writer's transactions.
+    """The writer lock for PostgreSQL, together with the connection for the writer's transactions.
 
-    One thread uses it, at least once a second, because PostgreSQL ends a silent transaction.
+    Only one thread may use this object. It must do so at least once per second, because PostgreSQL terminates
+    idle transactions.
     """
 
     def __init__(self, engines: Engines, clock: LogClock) -> None:
@@ -108,64 +116,69 @@ class PostgresWriterLock:
         self._work_engine = engines.connections.engine(WRITE_TIMEOUTS, pool_size=1, max_overflow=0)
         self._lock_connection: Connection | None = None
         self._token: int | None = None
-        """A random advisory lock that is held together with the writer's lock, and identifies its holder."""
+        """The ID of a random advisory lock that is held with the writer lock and identifies its holder."""
         self._missing_token: int | None = None
         """The last token that the probe did not find on the current primary."""
         self._renewed_at = elapsed_clock()
         self._heartbeat_at = -math.inf
         self._expires_at = math.inf
-        """When the writer loses its role unless another heartbeat is replicated."""
-        self._watchdog = Worker("watchdog of the database", self._cut_if_silent)
-        self._probe = Worker("probe for the current primary", self._probe_primary)
+        """The time at which this coordinator stops being the writer, unless a new heartbeat is replicated."""
+        self._watchdog = Worker("database watchdog", self._abort_if_unresponsive)
+        self._probe = Worker("primary database probe", self._probe_primary)
         self._warnings: list[str] = []
         event.listen(self._work_engine, "connect", self._listen_for_warnings)
         event.listen(self._work_engine, "before_cursor_execute", self._renew_if_due)
 
     @property
     def is_writer(self) -> bool:
-        """Once it is False, another coordinator may have written."""
+        """Whether this coordinator still holds the lock. If not, another coordinator may have written."""
         has_lock = self._token not in (None, self._missing_token)
         return has_lock and not self._is_silent() and elapsed_clock() < self._expires_at
 
     def try_lock(self, *, has_key: bool) -> bool:
-        """Become the writer, unless another coordinator writes, or stands by and is fitter."""
+        """Try to acquire the writer lock, and return whether this coordinator now holds it.
+
+        A coordinator that lacks the log key (``has_key``) or has a wrong clock does not try while a healthy
+        coordinator is connected.
+        """
         if not self._watchdog.is_alive:
             self._watchdog.start()
             self._probe.start()
         with self._engines.translating_errors():
             if self._lock_connection is None or self._token is not None:
-                self.give_way()
-                self._work_engine.dispose()  # Its connection may lead to a former primary.
+                self.release()
+                self._work_engine.dispose()  # The pooled connection may point to a former primary.
                 self._renewed_at = elapsed_clock()
                 self._lock_connection = self._lock_engine.connect()
             with self._renewing() as connection:
-                if not self._is_less_fit(connection, has_key=has_key):
+                if not self._should_yield(connection, has_key=has_key):
                     end_silent_writer(connection)
                     if connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK))):
                         token = secrets.randbits(63)
                         connection.execute(select(func.pg_advisory_xact_lock(token)))
                         self._heartbeat_at, self._expires_at = -math.inf, math.inf
-                        # The first transaction then checks the lock on the current primary.
+                        # Reconnect, so that the first transaction checks the lock on the current primary.
                         self._work_engine.dispose()
                         self._token = token
         return self._token is not None
 
     @contextmanager
     def begin(self) -> Iterator[Connection]:
-        """Begin a transaction of the writer, or raise ``StandbyError`` if the lock is lost."""
+        """Begin a fenced write transaction, or raise ``StandbyError`` if the writer lock has been lost."""
         if not self.is_writer:
             raise StandbyError
         with self._working() as connection:
-            # The check follows the wait for the turn, so no successor can write between it and the commit.
+            # The token is checked after WRITE_MUTEX is taken, so no successor can write between the check and
+            # the commit. If this connection can take the token's lock, the writer lock has been lost.
             fence = select(func.pg_try_advisory_xact_lock(self._token))
-            if connection.scalar(fence.select_from(func.pg_advisory_xact_lock(TURN_LOCK))) is not False:
-                self.give_way()
+            if connection.scalar(fence.select_from(func.pg_advisory_xact_lock(WRITE_MUTEX))) is not False:
+                self.release()
                 raise StandbyError
             yield connection
             now = elapsed_clock()
             if now - self._heartbeat_at < _HEARTBEAT_SECONDS:
                 return
-            # Without synchronous replication, a write would prove nothing, so an idle database stays idle.
+            # Without synchronous replication, a heartbeat proves nothing, so an idle database is left idle.
             if synchronous := is_synchronous(connection):
                 # If replication has just become synchronous, even the first heartbeat may fail.
                 self._expires_at = min(self._expires_at, now + GIVE_UP_SECONDS)
@@ -174,33 +187,36 @@ class PostgresWriterLock:
 
     @contextmanager
     def begin_as_standby(self) -> Iterator[Connection]:
+        """Begin a transaction in which a standby can examine the log head."""
         with self._working() as connection:
-            # A commit that waits for a missing replica outlives its client.  Without this lock, a standby
-            # would add another such session every few seconds, until the server accepts no more connections.
+            # A commit that waits for a missing replica outlives its client. Without this lock, a standby
+            # would add another such session every few seconds, until the server runs out of connections.
             connection.execute(select(func.pg_advisory_xact_lock(FOLLOWER_LOCK)))
             yield connection
 
     def announce_serving(self) -> None:
+        """Take ``SERVING_LOCK``, which shows other processes that this coordinator has loaded the log."""
         with self._engines.translating_errors(), self._renewing() as connection:
             connection.execute(select(func.pg_advisory_xact_lock_shared(SERVING_LOCK)))
 
-    def compare_with_others(self, *, has_key: bool) -> None:
-        """Give way to a standby that is fitter."""
+    def yield_to_healthier_standby(self, *, has_key: bool) -> None:
+        """Release the lock if this coordinator has no log key or a wrong clock, and a standby is healthy."""
         with self._engines.translating_errors(), self._renewing() as connection:
-            is_worse = self._is_less_fit(connection, has_key=has_key)
-        if is_worse:
-            self.give_way()
+            should_yield = self._should_yield(connection, has_key=has_key)
+        if should_yield:
+            self.release()
 
-    def give_way(self) -> None:
+    def release(self) -> None:
+        """Release the writer lock by closing the connection that holds it."""
         connection, self._lock_connection, self._token = self._lock_connection, None, None
         if connection is not None:
             connection.invalidate()  # Unlike a rollback, this neither fails nor waits if the server is gone.
             connection.close()
 
     def close(self) -> None:
-        self.give_way()
+        self.release()
         self._work_engine.dispose()
-        self._probe.close(seconds=_RENEW_SECONDS)  # It may be waiting for a server that does not answer.
+        self._probe.close(seconds=_RENEW_SECONDS)  # The probe may be blocked on an unresponsive server.
         self._watchdog.close()
 
     @contextmanager
@@ -222,18 +238,18 @@ class PostgresWriterLock:
 
     @contextmanager
     def _renewing(self) -> Iterator[Connection]:
-        """Use the open transaction, which keeps it alive.  Any error ends it, and with it the lock."""
+        """Use the lock's transaction, which resets its idle timeout. Any error releases the lock."""
         if (connection := self._lock_connection) is None:
             raise StandbyError
-        asked_at = elapsed_clock()
+        sent_at = elapsed_clock()
         try:
             # Otherwise, PostgreSQL would keep showing the sessions as they were when the transaction began.
             connection.execute(select(func.pg_stat_clear_snapshot()))
             yield connection
         except BaseException:
-            self.give_way()
+            self.release()
             raise
-        self._renewed_at = asked_at
+        self._renewed_at = sent_at
 
     def _renew_if_due(self, *_: object) -> None:
         """Keep the lock during a long transaction, for as long as its statements make progress."""
@@ -241,24 +257,26 @@ class PostgresWriterLock:
             with self._renewing():
                 pass
 
-    def _is_less_fit(self, connection: Connection, *, has_key: bool) -> bool:
-        """Whether another coordinator is fit and this one is not: it lacks the log's key, or a right clock.
+    def _should_yield(self, connection: Connection, *, has_key: bool) -> bool:
+        """Return whether this coordinator is unhealthy while another coordinator is healthy.
 
-        A coordinator names itself to PostgreSQL while it is fit, so that the others know.
+        A coordinator is healthy if it has the log key and its clock agrees with the database's clock. It
+        signals that to the other coordinators by setting its PostgreSQL ``application_name``.
         """
         self._clock.compare_with_database(lambda: read_clock(connection))
-        is_fit = has_key and self._clock.is_near_database
-        if connection.info.get(PROGRAM_NAME, False) != is_fit:
-            name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_fit else ""
+        is_healthy = has_key and self._clock.is_near_database
+        if connection.info.get(PROGRAM_NAME, False) != is_healthy:
+            name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_healthy else ""
             connection.execute(select(func.set_config("application_name", name, True)))
-            connection.info[PROGRAM_NAME] = is_fit
-        return not is_fit and has_other_coordinator(connection)
+            connection.info[PROGRAM_NAME] = is_healthy
+        return not is_healthy and has_other_coordinator(connection)
 
     def _probe_primary(self) -> float:
         """Give up the writer's role if a new connection reaches a server that does not have the lock.
 
-        Connecting can take longer than the lock lasts, for example if a DNS server is down, so the thread
-        that renews the lock must not do this.  A failure to connect proves nothing, and changes nothing.
+        Connecting can take longer than the lock's timeout, for example if a DNS server is down, so this must
+        not run in the thread that renews the lock. A failure to connect proves nothing, and does not affect
+        the role.
         """
         if (token := self._token) is not None:
             with self._engines.translating_errors(), self._lock_engine.connect() as connection:
@@ -269,14 +287,15 @@ class PostgresWriterLock:
     def _is_silent(self) -> bool:
         return elapsed_clock() - self._renewed_at > GIVE_UP_SECONDS
 
-    def _cut_if_silent(self) -> float:
-        """No thread waits for ever for a database that has frozen."""
+    def _abort_if_unresponsive(self) -> float:
+        """Abort all connections if the database stops responding, so that no thread blocks forever."""
         if self._is_silent():
-            self._engines.connections.cut()
+            self._engines.connections.abort_all()
         return 0.5
 
 
-def open_session(engines: Engines, clock: LogClock) -> SqliteWriterLock | PostgresWriterLock:
+def create_writer_lock(engines: Engines, clock: LogClock) -> SqliteWriterLock | PostgresWriterLock:
+    """Return the writer lock implementation for this database. The lock is not yet acquired."""
     return (
         PostgresWriterLock(engines, clock)
         if engines.file is None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The keys that this coordinator holds for its log: the present one, and perhaps the next."""
+"""The private keys that sign checkpoints: the current log key and, during a rotation, the next key."""
 
 from collections.abc import Callable, Sequence
 
@@ -10,28 +10,31 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 
 
 class LogKeys:
-    """The policy says which of them signs."""
+    """A cache of the coordinator's log keys. The active policy determines which key is used for signing."""
 
     def __init__(self, read_keys: Callable[[], Sequence[PrivateKey]]) -> None:
         self._read_keys = read_keys
-        self._held: dict[Key, PrivateKey] = {}
+        self._keys: dict[Key, PrivateKey] = {}
 
     def read_again(self) -> None:
-        """The operator may have made the next key since the start."""
-        self._held = {**self._held, **{Key.of(key.public): key for key in self._read_keys()}}
+        """Reload the keys, because the operator may have generated a new key since startup."""
+        self._keys = {**self._keys, **{Key.of(key.public): key for key in self._read_keys()}}
 
     def find_error(self, log: LogConfig) -> UserFacingError | None:
-        if log.key in self._held:
+        """Return an error if the key that ``log`` names is not loaded, and None otherwise."""
+        if log.key in self._keys:
             return None
         return UserFacingError(
             "coordinator.log_key",
-            "this coordinator lacks the key that the policy names for the log",
-            "Put that key here and start again, or have the root sign the proposal for a new log.",
+            "this coordinator does not have the log key that the policy specifies",
+            "Put that key in the data directory and restart the coordinator, or ask the policy "
+            "administrators to sign the proposal for a new log.",
         )
 
     def key_for(self, log: LogConfig) -> PrivateKey:
-        if log.key not in self._held:
+        """Return the private key that ``log`` names, reloading the keys if needed. Raise if it is missing."""
+        if log.key not in self._keys:
             self.read_again()
         if error := self.find_error(log):
             raise error
-        return self._held[log.key]
+        return self._keys[log.key]

@@ -14,7 +14,7 @@ from tests.harness.grpc_org import GrpcOrg, error_of
 
 @pytest.fixture
 def served(tmp_path: Path) -> Iterator[GrpcOrg]:
-    with GrpcOrg(str(tmp_path / "log.sqlite"), turns_per_caller=1) as served:
+    with GrpcOrg(str(tmp_path / "log.sqlite"), slots_per_caller=1) as served:
         yield served
 
 

@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from sqlalchemy import make_url
 
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
 from coordinator.publication.documents import StatusSigner
 from coordinator.server.coordinator import running
@@ -124,7 +124,7 @@ def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
         with refuses("log.restored", "alice"):
             replicated.ask(version=version)
         for name in ("alice", "bob", "carol"):
-            replicated.writer.hear(key(f"{name}/witness").id, None, replicated.state.size)
+            replicated.writer.record_witness_position(key(f"{name}/witness").id, None, replicated.state.size)
         replicated.release(version)
 
 
@@ -292,7 +292,7 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
         pass
 
     with closing(Storage(cluster.url, "acme")) as storage:
-        assert "a coordinator knows of 8" in str(find_rewind(storage, None))
+        assert "a coordinator knows of 8" in str(find_rollback(storage, None))
 
 
 def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
@@ -330,7 +330,7 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
             cluster.recover_to(backup)
         wait_until_it_serves(uninformed)
         assert not uninformed.obstacles()
-    eventually(lambda: "a coordinator knows of 8" in str(find_rewind(uninformed.storage, None)))
+    eventually(lambda: "a coordinator knows of 8" in str(find_rollback(uninformed.storage, None)))
     replicated.writer = uninformed
     with refuses("log.rewound", "a coordinator knows of 8"):
         replicated.ask(version="2.0")
@@ -341,7 +341,7 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
 @on_postgresql
 def test_a_database_at_another_host_name_waits_for_its_witnesses(db_org: DatabaseOrg) -> None:
     with closing(Storage(db_org.database.replace("127.0.0.1", "localhost"), "acme")) as renamed:
-        assert "restored or moved" in str(find_rewind(renamed, db_org.mark))
+        assert "restored or moved" in str(find_rollback(renamed, db_org.mark))
 
 
 @on_postgresql

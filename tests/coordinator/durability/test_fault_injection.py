@@ -42,7 +42,7 @@ class Load:
     @contextmanager
     def running(self) -> Iterator[None]:
         with ThreadPoolExecutor(CALLERS + 1) as pool:
-            self._threads = [pool.submit(each) for each in (self._follow, *[self._release] * CALLERS)]
+            self._threads = [pool.submit(task) for task in (self._follow, *[self._release] * CALLERS)]
             try:
                 yield
             finally:

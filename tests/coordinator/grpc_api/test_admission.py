@@ -106,7 +106,7 @@ def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: G
     served.block(name, "alice")
     with ThreadPoolExecutor() as pool:
         answer = pool.submit(ask_raw, served, "ReadLog", wait_for_log(served), token_of(name))
-        eventually(lambda: served.api._answers.pages._waiting)
+        eventually(lambda: served.api._servicer.pages._waiting)
         served.block(name, "bob")  # This entry completes the block, and it also wakes the call.
         assert error_of(answer.result).code == "caller.unknown"
 
@@ -138,7 +138,7 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
     """The caller may be a new member whom the next coordinator knows, so the error must not be final."""
     with GrpcOrg(str(tmp_path / "database"), stranger_seconds=600) as served, ThreadPoolExecutor() as pool:
         answer = pool.submit(ask_raw, served, "GetPolicy", b"", token_of("erin"))
-        eventually(lambda: served.api._calls._delayed)
+        eventually(lambda: served.api._dispatcher._delayed)
         served.api.close()
         assert error_of(answer.result).code == "coordinator.closing"
 

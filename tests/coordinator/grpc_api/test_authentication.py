@@ -24,7 +24,7 @@ def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) ->
 
 
 def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
-    true, other = (AuthToken.make("acme", secret(f"{each}/witness"), at=now()) for each in ("dan", "mallory"))
+    true, other = (AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory"))
     forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
     cases = [
         (token_of("mallory"), "caller.unknown"),
@@ -83,7 +83,7 @@ def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
 ) -> None:
     served.block("carol", "alice bob")
     heard = list[str]()
-    monkeypatch.setattr(served.writer, "hear", lambda witness, *_: heard.append(witness))
+    monkeypatch.setattr(served.writer, "record_witness_position", lambda witness, *_: heard.append(witness))
     for name in "alice", "carol":
         ask_raw(served, "ReadLog", b"", token_of(name))
     assert heard == [key("alice/witness").id]

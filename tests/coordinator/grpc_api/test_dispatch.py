@@ -57,7 +57,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         ("GetInvitation", b"", "invitation.unknown"),
         ("PutProposal", wire.PutProposalRequest(proposal=b"[" * 100_000), "format.malformed"),
     ],
-    ids=lambda each: each if isinstance(each, str) else "",
+    ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: Any, code: str) -> None:
     data = message if isinstance(message, bytes) else message.SerializeToString()
@@ -109,8 +109,8 @@ def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path:
         eventually(lambda: served.api.calls_in_progress == 6)
         assert error_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
         served.approve(served.ask())
-        for each in silent:
-            each.cancel()
+        for silent_call in silent:
+            silent_call.cancel()
         eventually(lambda: served.api.calls_in_progress == 0)
         assert served.link("dan").read_log(None, 0).entries
 

@@ -21,9 +21,9 @@ def loaded(file: Path) -> HighWaterMark:
 
 
 def test_the_last_checkpoint_counts_though_it_is_the_small_one_of_a_next_log(tmp_path: Path) -> None:
-    for each in (checkpoint(8), checkpoint(9), checkpoint(1, "acme.example/log2")):
-        loaded(tmp_path / "mark").raise_to(each)
-        assert loaded(tmp_path / "mark").reached == each
+    for reached in (checkpoint(8), checkpoint(9), checkpoint(1, "acme.example/log2")):
+        loaded(tmp_path / "mark").raise_to(reached)
+        assert loaded(tmp_path / "mark").reached == reached
 
 
 @pytest.mark.parametrize("last", [2, 3])

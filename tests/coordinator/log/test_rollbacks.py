@@ -8,7 +8,7 @@ import pytest
 
 from coordinator.log.backup import restore_backup, write_backup
 from coordinator.log.recovery import import_log
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.storage.location import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
@@ -48,7 +48,7 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
     with refuses("log.restored"):
         db_org.ask(version="2.0")
     for name in ("alice", "bob", "carol"):
-        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, size)
+        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, size)
 
 
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
@@ -56,7 +56,7 @@ def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseO
     with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
         db_org.ask(version="2.0")
     assert "coordinator restore" in db_org.writer.obstacles()[0].command
-    assert find_rewind(db_org.writer.storage, db_org.mark) is not None
+    assert find_rollback(db_org.writer.storage, db_org.mark) is not None
     import_log(db_org.writer.storage, replica, at=db_org.now)
     hear_every_witness(db_org, 8)
     db_org.release("2.0")
@@ -115,12 +115,12 @@ def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_mor
     db_org: DatabaseOrg,
 ) -> None:
     set_back(db_org, loses_mark=True)
-    db_org.writer.hear(key("bob/witness").id, ORIGIN, 2)
-    db_org.writer.hear(key("carol/witness").id, None, 0)
-    db_org.writer.hear(key("alice/witness").id, ORIGIN, 8)
+    db_org.writer.record_witness_position(key("bob/witness").id, ORIGIN, 2)
+    db_org.writer.record_witness_position(key("carol/witness").id, None, 0)
+    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
     with refuses("log.restored", "alice"):
         db_org.ask(version="2.0")
-    db_org.writer.hear(key("alice/witness").id, ORIGIN, 2)
+    db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 2)
     db_org.ask(version="2.0")
     db_org.mark.unlink()
     db_org.restart()
@@ -133,7 +133,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
     db_org.change(log=witnessed_log(threshold=2))
     set_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "carol"):
         db_org.ask(version="2.0")
 
@@ -141,7 +141,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
 def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg, tmp_path: Path) -> None:
     set_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "answered: carol"):
         db_org.ask(version="2.0")
     db_org.restart()
@@ -184,4 +184,4 @@ def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(db_org: Databa
     db_org.check_stored()
     db_org.mark.rmdir()
     eventually(lambda: db_org.head.state.open_ceremonies)
-    assert find_rewind(db_org.writer.storage, db_org.mark) is None
+    assert find_rollback(db_org.writer.storage, db_org.mark) is None

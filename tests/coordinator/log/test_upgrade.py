@@ -45,7 +45,7 @@ def execute(database: str, *statements: str) -> None:
 def rows_of(database: str) -> dict[str, set[tuple[object, ...]]]:
     with closing(Engines(database)) as engines, engines.reading() as connection:
         queries = {name: f"SELECT * FROM {name}" for name in inspect(connection).get_table_names()}  # noqa: S608
-        return {name: {*map(tuple, connection.exec_driver_sql(each))} for name, each in queries.items()}
+        return {name: {*map(tuple, connection.exec_driver_sql(query))} for name, query in queries.items()}
 
 
 def head_of(database: str) -> LogHead | None:

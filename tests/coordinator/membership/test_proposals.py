@@ -6,14 +6,14 @@ import pytest
 
 from coordinator.log.head import LogHead
 from coordinator.membership.members import MemberDirectory
-from coordinator.membership.operations import put_drafted, store_founding
+from coordinator.membership.operations import put_drafted, store_bootstrap_config
 from coordinator.membership.proposals import (
     MAX_PROPOSALS_PER_CALLER,
     PROPOSAL_LIFETIME,
     complete_proposals,
-    tend_proposals,
+    maintain_proposals,
 )
-from coordinator.membership.store import StoredProposal, load_papers, put
+from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
@@ -37,7 +37,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
     with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
         with served.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
-            store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
+            store_bootstrap_config(transaction, policy_file, origin="acme/1", log_key=key("log"))
         invitations, transport = {name: served.invite(name) for name in roles}, served.link("alice")
         for name, invitation in invitations.items():
             assert name == "alice" or kept(transport) == []
@@ -96,8 +96,8 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) ->
     alices, bob = served.propose("alice"), served.link("bob")
     served.link("alice").put_proposal(alices)
     flood = [served.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
-    for each in flood:
-        bob.put_proposal(each)
+    for flooding_proposal in flood:
+        bob.put_proposal(flooding_proposal)
     assert {*kept(bob)} == {
         proposal.policy.digest for proposal in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])
     }
@@ -109,8 +109,8 @@ def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(
     served.block("carol", "alice bob")
     for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
         with served.storage.writing() as transaction:
-            tend_proposals(
-                transaction, MemberDirectory(load_papers(transaction), served.state), at=now() + age
+            maintain_proposals(
+                transaction, MemberDirectory(load_membership(transaction), served.state), at=now() + age
             )
         assert kept(transport) == expected
 
@@ -170,7 +170,7 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
 
         with served.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
-            store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
+            store_bootstrap_config(transaction, policy_file, origin="acme/1", log_key=key("log"))
         for name in roles:
             invitation = served.invite(name)
             served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
@@ -187,11 +187,15 @@ def test_a_proposal_that_waits_is_not_verified_again(
     served.link("dan").put_proposal(served.propose("alice"))
     served.block("carol", "alice bob")
     with served.storage.writing() as transaction, monkeypatch.context() as patch:
-        members, costly = MemberDirectory(load_papers(transaction), served.state), list[object]()
+        members, costly = MemberDirectory(load_membership(transaction), served.state), list[object]()
         for name in "check_follows", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
-        tend_proposals(transaction, members, at=now())
-        assert (complete_proposals(members), costly, len(load_papers(transaction).proposals)) == ([], [], 1)
+        maintain_proposals(transaction, members, at=now())
+        assert (complete_proposals(members), costly, len(load_membership(transaction).proposals)) == (
+            [],
+            [],
+            1,
+        )
 
 
 @pytest.mark.parametrize("is_stale", [False, True])
@@ -204,5 +208,5 @@ def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_sta
     digest, at = proposal.policy.digest, now() + is_stale * (PROPOSAL_LIFETIME + DAY)
     with served.storage.writing() as transaction:
         put(transaction, digest, StoredProposal(proposal=proposal, at=now(), accounts=("alice",)))
-        tend_proposals(transaction, MemberDirectory(load_papers(transaction), served.state), at=at)
-        assert (digest in load_papers(transaction).proposals) is not is_stale
+        maintain_proposals(transaction, MemberDirectory(load_membership(transaction), served.state), at=at)
+        assert (digest in load_membership(transaction).proposals) is not is_stale

@@ -23,7 +23,7 @@ def complaints(*, ends: int) -> list[str]:
     found = type_in("doctor --json", ends=ends).json
     assert found["healthy"] == (ends == 0)
     return [
-        each["says"] for each in found["coordinator"] if each["mark"] != "fact" and "MiB" not in each["says"]
+        result["says"] for result in found["coordinator"] if result["mark"] != "fact" and "MiB" not in result["says"]
     ]
 
 

@@ -17,7 +17,7 @@ def files() -> dict[Path, bytes]:
 
 def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
     shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
-    invited = [read_invitation(each) for each in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
+    invited = [read_invitation(invitation_text) for invitation_text in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
     assert [invitation.name for invitation in invited] == ["alice", "bob", "carol"]
     pinned = certificate_fingerprint(Path("my directory/certificate.pem").read_bytes())
     assert {(invitation.address, invitation.fingerprint) for invitation in invited} == {

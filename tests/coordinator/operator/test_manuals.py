@@ -20,7 +20,7 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
     assert [name for name in CoordinatorSettings.__struct_fields__ if f"`{name}`" not in MANUAL] == [
         "directory"
     ]
-    sources = "".join((ROOT / f"coordinator/{each}/metrics.py").read_text() for each in ("process", "server"))
+    sources = "".join((ROOT / f"coordinator/{part}/metrics.py").read_text() for part in ("process", "server"))
     made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
     assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}
 
@@ -65,7 +65,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     invited = team.run(OPERATOR, f"{line} --address {team.address} --json").json["invitations"]
     team.serve()
     for joining in [
-        team.spawn(name, f"join {each} --new-key --no-passphrase --yes") for name, each in invited.items()
+        team.spawn(name, f"join {line} --new-key --no-passphrase --yes") for name, line in invited.items()
     ]:
         team.finish(joining)
     team.stop()

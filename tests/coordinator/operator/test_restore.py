@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.high_water_mark import HighWaterMark
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.server.coordinator import running
 from coordinator.storage.storage import Storage
 from quorumseal.errors import UserFacingError
@@ -103,9 +103,9 @@ def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, p
 def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresql_url: str) -> None:
     set_up_founded(f"--database {postgresql_url}")
     with closing(Storage(postgresql_url, "acme")) as former:
-        assert find_rewind(former, None) is None
+        assert find_rollback(former, None) is None
         type_in("coordinator restore first.transfer --database new.db")
-        assert "restored or moved" in str(find_rewind(former, None))
+        assert "restored or moved" in str(find_rollback(former, None))
 
 
 def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -31,7 +31,7 @@ class Time:
 
 
 def objection(clock: LogClock, head: datetime | None = None) -> str:
-    return str(clock.find_error(head) or clock.find_doubt() or "")
+    return str(clock.find_error(head) or clock.find_unconfirmed_error() or "")
 
 
 def test_a_clock_may_lag_behind_the_newest_entry_only_by_the_skew() -> None:

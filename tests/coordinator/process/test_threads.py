@@ -15,9 +15,9 @@ def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
     with pytest.raises(QuorumsealError, match="wait for the writer"):
         waiting.put("d")
     gone.cancel()
-    waiting.answer_oldest(1)
+    waiting.complete_oldest(1)
     assert waiting.wait(0) == ["b", "c"]
-    waiting.refuse_all(QuorumsealError("some.code"))
+    waiting.fail_all(QuorumsealError("some.code"))
     assert first.result() == 1
     assert isinstance(last.exception(), QuorumsealError)
     assert waiting.oldest_seconds == 0
@@ -36,7 +36,7 @@ def test_a_closed_queue_keeps_what_it_took_and_takes_no_more() -> None:
 def test_no_error_ends_a_worker_and_closing_waits_for_no_pause(
     error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("coordinator.process.threads._PAUSE_AFTER_DEFECT_SECONDS", 0)
+    monkeypatch.setattr("coordinator.process.threads._PAUSE_AFTER_BUG_SECONDS", 0)
     errors, calls = [error], queue.Queue[None]()
 
     def work() -> float:

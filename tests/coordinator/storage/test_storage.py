@@ -85,8 +85,8 @@ def test_papers_are_replaced_and_removed_and_an_attachment_may_come_twice(storag
             transaction.kv_put("invitation", "alice", data)
             transaction.put_attachment(TEXT)
         with storage.reading() as transaction:
-            assert transaction.find_paper("invitation", "alice") == data
-            assert transaction.find_paper("invitation", "\0") is None
+            assert transaction.kv_get("invitation", "alice") == data
+            assert transaction.kv_get("invitation", "\0") is None
             assert transaction.attachments([TEXT.digest, "\0"]) == {TEXT.digest: TEXT}
 
 
@@ -111,12 +111,12 @@ def test_a_reader_sees_one_moment(storage: Storage) -> None:
 def test_programs_that_write_take_turns(storage: Storage, database_url: str) -> None:
     def count(_: int) -> None:
         with closing(Storage(database_url, "acme")) as own, own.writing() as transaction:
-            transaction.kv_put("tally", "", (transaction.find_paper("tally", "") or b"") + b"|")
+            transaction.kv_put("tally", "", (transaction.kv_get("tally", "") or b"") + b"|")
 
     with ThreadPoolExecutor(4) as pool:
         [*pool.map(count, range(8))]
     with storage.reading() as transaction:
-        assert transaction.find_paper("tally", "") == b"|" * 8
+        assert transaction.kv_get("tally", "") == b"|" * 8
 
 
 def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> None:

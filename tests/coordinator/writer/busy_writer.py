@@ -35,8 +35,8 @@ def ask(version: str, batch: Batch) -> str:
         artifacts=artifacts,
     )
     state_machine.submit(sign(asked, "rita"))
-    for each in ("alice", "carol"):
-        state_machine.submit(approval(each, asked, state_machine.at, ROLES))
+    for name in ("alice", "carol"):
+        state_machine.submit(approval(name, asked, state_machine.at, ROLES))
     return asked.digest
 
 
@@ -46,7 +46,7 @@ def main(database: str, directory: str) -> None:
     writer = Writer(storage, lambda: [secret("log")], clock=clock, high_water_mark=Path(directory, "mark"))
     writer.start()
     for number in count():
-        for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{each}")) for each in range(4)]:
+        for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{index}")) for index in range(4)]:
             if answer.exception() is None:
                 os.write(1, f"{answer.result()}\n".encode())
             else:

@@ -57,10 +57,10 @@ def test_an_outage_lasts_until_the_disk_has_room_again(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An empty commit succeeds even on a full disk, so it must not end the outage."""
-    writer, check_room = db_org.writer, Mock(side_effect=DISK_FULL)
+    writer, check_free_space = db_org.writer, Mock(side_effect=DISK_FULL)
     with monkeypatch.context() as patch:
-        patch.setattr(writer.storage.engines, "check_room", check_room)
+        patch.setattr(writer.storage.engines, "check_free_space", check_free_space)
         writer.run(lambda _: writer._record_failure(DISK_FULL)).result()
-        eventually(lambda: check_room.call_count > 1 or not writer.obstacles())
+        eventually(lambda: check_free_space.call_count > 1 or not writer.obstacles())
         assert [obstacle.code for obstacle in writer.obstacles()] == [DISK_FULL.code]
     eventually(lambda: not writer.obstacles())

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.head import load_head
-from coordinator.log.rollback_detector import find_rewind
+from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
@@ -176,7 +176,7 @@ def test_a_frozen_writer_is_replaced_and_writes_nothing_when_it_thaws(
 
 def check_kept(database: str, directory: Path, acknowledged: list[str]) -> None:
     with closing(Storage(database, "acme")) as storage:
-        assert find_rewind(storage, directory / "mark") is None
+        assert find_rollback(storage, directory / "mark") is None
         with storage.reading() as transaction:
             head = load_head(transaction)
             assert head is not None

@@ -68,7 +68,7 @@ def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbors_nothing(
         batch.transaction.kv_put("kind", "name", b"data")
         raise error
 
-    first, bad, last = (db_org.draft(version=each) for each in "123")
+    first, bad, last = (db_org.draft(version=version) for version in "123")
     with one_batch(db_org):
         answers = [send(db_org, first), send(db_org, bad, fail), send(db_org, last)]
     assert [future.exception() for future in answers] == [None, error, None]
