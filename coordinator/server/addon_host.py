@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the coordinator offers to the services of add-ons."""
+"""The interface through which add-on services access the running coordinator."""
 
 import threading
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -28,20 +28,20 @@ from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 
-_ENTRIES_AT_ONCE: Final = 100
+_ENTRIES_PER_READ: Final = 100
 
 
 class CoordinatorHost:
-    """An ``OutletHost`` for several services, each in a thread of its own."""
+    """Implements the host protocols of ``quorumseal.addon_api``, where the methods are documented.
+
+    All add-on services share one instance, and each service calls it from its own thread.
+    """
 
     def __init__(self, writer: Writer, bundle_writer: BundleWriter, settings_file: Path) -> None:
         self.settings_file, self._writer, self._addon_store = settings_file, writer, bundle_writer.addon_store
         self._grown, self._seen = threading.Condition(), threading.local()
         self.published, self.has_published = bundle_writer.get_published, bundle_writer.has_published
-        self.get_value, self.put_value = (
-            bundle_writer.addon_store.get_value,
-            bundle_writer.addon_store.put_value,
-        )
+        self.get_value, self.put_value = self._addon_store.get_value, self._addon_store.put_value
         self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
@@ -70,7 +70,11 @@ class CoordinatorHost:
                 self._seen.reading = outer
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        """Threads that each held one connection and waited for another could take all that there are."""
+        """Return stored attachments by digest.
+
+        Inside a ``log`` block, this reuses that block's connection. Otherwise, threads that each hold one
+        connection and wait for a second could exhaust the pool and deadlock.
+        """
         if (reading := getattr(self._seen, "reading", None)) is not None:
             return dict(reading.attachments(digests))
         with self._writer.storage.reading() as transaction:
@@ -102,7 +106,7 @@ class CoordinatorHost:
             ):
                 return ()
         with self._writer.storage.reading() as transaction:
-            found = transaction.read_entries(start, start + _ENTRIES_AT_ONCE, max_bytes=MAX_DOCUMENT_BYTES)
+            found = transaction.read_entries(start, start + _ENTRIES_PER_READ, max_bytes=MAX_DOCUMENT_BYTES)
         return [
             StoredEntry(position=start + index, entry=read_entry(data)) for index, data in enumerate(found)
         ]
