@@ -58,11 +58,7 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
         return
     expires = state.policy.expires.timestamp()
     yield "policy_expiry_timestamp_seconds", "Unix time at which the policy expires.", expires
-    yield (
-        "log_entries",
-        "Number of entries in all of the organization's logs. It never decreases.",
-        state.size,
-    )
+    yield "log_entries", "Total entries in all of the organization's logs. This never decreases.", state.size
     yield "open_requests", "Number of requests that are not yet decided.", len(state.open_ceremonies)
     actions = [ceremony_state.request.action for ceremony_state in state.open_ceremonies.values()]
     yield "open_break_glass", "Number of open break-glass requests.", actions.count(Action.BREAK_GLASS)

@@ -6,9 +6,11 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
+from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.settings import read_all_settings, reading_settings
+from quorumseal.terminal.untrusted_text import shell_quote
 
 DEFAULT_LISTEN: Final = "127.0.0.1:7446"
 _HOST: Final = r"(?P<host>[a-z0-9_][a-z0-9_.-]{0,252}|\[[0-9a-f:.]{2,45}\])"
@@ -46,8 +48,12 @@ def read_pages_settings(file: Path) -> PagesSettings | None:
         if not url and (approval_page or behind_sign_in):
             raise fields.invalid_field("url", "the address of the proxy in front of the pages")
         if approval_page and _host_in(_ORIGIN, approval_page) == _host_in(_ORIGIN, url):
-            raise fields.invalid_field(
-                "approval_page", "another host name than in url, where you cannot write"
+            raise UserFacingError(
+                "usage.settings",
+                f"Invalid setting in {shell_quote(str(file))}: dashboard.approval_page ('{approval_page}') "
+                "must use a different host name from dashboard.url",
+                "Serve the approval page from a separate host that the coordinator's operator cannot modify, "
+                "and update the setting.",
             )
         listen = _listen(fields, has_proxy=bool(url)) if "listen" in fields else DEFAULT_LISTEN
         return PagesSettings(

@@ -180,5 +180,5 @@ def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> No
 
 
 def test_a_wrong_setting_is_named_with_its_table(tmp_path: Path) -> None:
-    with pytest.raises(UserFacingError, match=r"pages\.approval_page: expected another host name"):
+    with pytest.raises(UserFacingError, match=r"dashboard\.approval_page .* must use a different host name"):
         settings_of('[dashboard]\nurl = "https://a.example"\napproval_page = "https://a.example:8"', tmp_path)

@@ -138,11 +138,11 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
     keep_only(survivor, replicated, cluster)
     cluster.recover_to(backup)
     wait_until_it_serves(replicated.writer)
-    with refuses("log.rewound", "it has 2 entries, and .* knows of 8"):
+    with refuses("log.rewound", "it has 2 entries, but .* has seen 8"):
         replicated.ask(version="2.0")
     # The next coordinator has no mark and no memory, so it can only know of the loss from the database.
     replicated.restart(has_mark=False)
-    with refuses("log.rewound", "a coordinator knows of 8"):
+    with refuses("log.rewound", "a coordinator has seen 8"):
         replicated.ask(version="2.0")
 
 
@@ -292,7 +292,7 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
         pass
 
     with closing(Storage(cluster.url, "acme")) as storage:
-        assert "a coordinator knows of 8" in str(find_rollback(storage, None))
+        assert "a coordinator has seen 8" in str(find_rollback(storage, None))
 
 
 def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
@@ -330,9 +330,9 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
             cluster.recover_to(backup)
         wait_until_it_serves(uninformed)
         assert not uninformed.obstacles()
-    eventually(lambda: "a coordinator knows of 8" in str(find_rollback(uninformed.storage, None)))
+    eventually(lambda: "a coordinator has seen 8" in str(find_rollback(uninformed.storage, None)))
     replicated.writer = uninformed
-    with refuses("log.rewound", "a coordinator knows of 8"):
+    with refuses("log.rewound", "a coordinator has seen 8"):
         replicated.ask(version="2.0")
     with refuses("log.rewound"):
         StatusSigner(uninformed).find_status()
@@ -432,7 +432,7 @@ def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
     with psycopg.connect(postgresql_url) as blocker:
         blocker.execute("SELECT pg_advisory_xact_lock(%s)", [WRITER_LOCK])
         with running(settings()) as coordinator:
-            assert "No coordinator serves" in type_in("doctor", ends=3).text
+            assert "No coordinator is active" in type_in("doctor", ends=3).text
             blocker.rollback()
             eventually(lambda: coordinator.writer.is_serving)
             type_in("doctor")
@@ -463,5 +463,5 @@ def test_a_server_that_hides_its_timeline_is_served_with_a_warning(cluster: Clus
     set_up_founded(f"--database {cluster.url.replace('quorumseal@', 'limited@')}")
     with running(settings()):
         shown = type_in("doctor").text
-    assert "does not reveal its timeline" in shown
+    assert "hides its timeline" in shown
     assert "replicates asynchronously" in shown

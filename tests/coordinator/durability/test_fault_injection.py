@@ -133,4 +133,4 @@ def test_no_mishap_loses_or_doubles_what_was_acknowledged(
     for machine, process in site.processes.items():
         assert process.poll() is None
         assert "Traceback" not in site.running_log(machine)
-    sys.stdout.write(f"{len(load.acknowledged)} statements were acknowledged, and each stands once\n")
+    sys.stdout.write(f"{len(load.acknowledged)} statements were acknowledged, and each is in the log once\n")

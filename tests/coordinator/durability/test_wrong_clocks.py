@@ -44,7 +44,7 @@ def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
     def check_nothing_is_written(alarms: int) -> None:
         eventually(lambda: code_of(transport.get_pending) == "caller.clock")
         assert code_of(lambda: transport.submit(approved, ())) in ("caller.clock", UNREACHABLE)
-        eventually(lambda: site.running_log("one").count("nothing is written") >= alarms)
+        eventually(lambda: site.running_log("one").count("Writing is suspended") >= alarms)
         time.sleep(1.5)  # it looks for what is due each second, also without a caller
         assert stored_size(site) == size
 

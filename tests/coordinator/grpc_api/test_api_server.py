@@ -50,7 +50,7 @@ def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg
             served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key)
         )
 
-    assert "Another program listens" in str(error_of(server(served.address).start))
+    assert "Another program is already listening" in str(error_of(server(served.address).start))
     with closing(server("127.0.0.1:0")) as api:
         address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
         with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:

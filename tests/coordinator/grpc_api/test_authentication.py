@@ -24,7 +24,9 @@ def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) ->
 
 
 def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
-    true, other = (AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory"))
+    true, other = (
+        AuthToken.make("acme", secret(f"{person}/witness"), at=now()) for person in ("dan", "mallory")
+    )
     forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
     cases = [
         (token_of("mallory"), "caller.unknown"),

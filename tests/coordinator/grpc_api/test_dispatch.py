@@ -95,7 +95,7 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
         ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
     )
     error_of(served.link("mallory").get_pending)
-    assert [record.getMessage() for record in caplog.records] == ["refused a call"]
+    assert [record.getMessage() for record in caplog.records] == ["Rejected an RPC."]
     assert "hunter2" not in repr(vars(caplog.records[0]))
     monkeypatch.setattr(served.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
     error = error_of(served.link("dan").read_log, None, 0)

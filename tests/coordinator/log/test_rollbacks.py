@@ -53,7 +53,7 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
 
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
     replica = set_back(db_org, in_place=True)
-    with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
+    with refuses("log.rewound", "it has 2 entries, but the high-water mark has seen 8"):
         db_org.ask(version="2.0")
     assert "coordinator restore" in db_org.writer.obstacles()[0].command
     assert find_rollback(db_org.writer.storage, db_org.mark) is not None
@@ -71,7 +71,7 @@ def test_not_even_time_writes_into_a_log_that_was_set_back(db_org: DatabaseOrg) 
 
 def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db_org: DatabaseOrg) -> None:
     replica = set_back(db_org, loses_mark=True, in_place=True)
-    with refuses("log.rewound", "a member knows of 8"):
+    with refuses("log.rewound", "a member has seen 8"):
         db_org.writer.cosign(db_org.checkpoint()).result()
     db_org.restart()
     with refuses("log.rewound"):
@@ -107,7 +107,7 @@ def test_a_log_that_was_lost_whole_is_not_begun_again(db_org: DatabaseOrg, tmp_p
     db_org.stop()
     restore(db_org, tmp_path / "backup")
     db_org.restart()
-    with refuses("log.rewound", "lacks the log"):
+    with refuses("log.rewound", "does not contain the log"):
         db_org.adopt(proposal)
 
 
@@ -142,16 +142,16 @@ def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg,
     set_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
-    with refuses("log.restored", "answered: carol"):
+    with refuses("log.restored", "connected: carol"):
         db_org.ask(version="2.0")
     db_org.restart()
-    with refuses("log.restored", "answered: carol"):
+    with refuses("log.restored", "connected: carol"):
         db_org.ask(version="2.0")
     write_backup(db_org.database, tmp_path / "second", "acme")
     db_org.stop()
     restore(db_org, tmp_path / "second")
     db_org.restart()
-    with refuses("log.restored", "answered: alice, bob and carol"):
+    with refuses("log.restored", "connected: alice, bob, and carol"):
         db_org.ask(version="2.0")
 
 
@@ -172,7 +172,7 @@ def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 def test_nothing_is_founded_beside_the_mark_of_a_lost_database(db_org: DatabaseOrg, tmp_path: Path) -> None:
     db_org.stop()
-    with refuses("log.rewound", "lacks the log"):
+    with refuses("log.rewound", "does not contain the log"):
         DatabaseOrg(str(tmp_path / "empty.db"), tmp_path)
 
 

@@ -180,7 +180,8 @@ def test_what_a_stolen_key_has_sponsored_ends_with_that_key(served: GrpcOrg, is_
     assert may_call(served, "carol/false")
     if is_replaced:
         signers = tuple(
-            signer("dan/2", "security") if listed_signer.name == "dan" else listed_signer for listed_signer in POLICY.signers
+            signer("dan/2", "security") if listed_signer.name == "dan" else listed_signer
+            for listed_signer in POLICY.signers
         )
         served.link("rita").put_proposal(served.propose(signers=signers))
     else:

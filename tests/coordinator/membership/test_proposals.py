@@ -188,7 +188,7 @@ def test_a_proposal_that_waits_is_not_verified_again(
     served.block("carol", "alice bob")
     with served.storage.writing() as transaction, monkeypatch.context() as patch:
         members, costly = MemberDirectory(load_membership(transaction), served.state), list[object]()
-        for name in "check_follows", "merge_proposals", "awaited_signers":
+        for name in "check_valid_successor", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
         maintain_proposals(transaction, members, at=now())
         assert (complete_proposals(members), costly, len(load_membership(transaction).proposals)) == (

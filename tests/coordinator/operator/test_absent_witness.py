@@ -41,7 +41,7 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
 ) -> None:
     restore_while_carol_is_away(team)
     shown = team.run(OPERATOR, "coordinator restore").text
-    assert "These witnesses have not answered: carol." in shown
+    assert "These witnesses have not connected since the restore: carol." in shown
     assert "restore status.json --new-log" in shown
     assert "restore status.json --without carol" in shown
 
@@ -62,7 +62,7 @@ def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning
         team.run(OPERATOR, "coordinator restore --no-status --without bob", ends=2).code == "usage.arguments"
     )
     shown = team.run(OPERATOR, "coordinator restore --no-status --without carol").text
-    assert "the coordinator stops when that witness returns" in shown
+    assert "the coordinator stops writing when that witness returns" in shown
     team.run("bob", f"request widget@2.0 {team.build('2.0')} --yes")
 
 
@@ -80,7 +80,7 @@ def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_ma
 
     assert "high-water mark" in refused.text
     assert "--new-log" in refused.text
-    assert "must be made again" in type_in("coordinator restore --new-log --no-status").text
+    assert "must be submitted again" in type_in("coordinator restore --new-log --no-status").text
 
 
 def test_a_witness_is_left_out_of_one_wait_only() -> None:
@@ -159,7 +159,7 @@ def test_a_database_that_lacks_something_published_is_refused(
     before = settings()
     refused = type_in(f"coordinator restore before {choice}", ends=3)
     assert refused.code == "backup.behind_status"
-    assert f"contains {lost} that the database lacks" in refused.text
+    assert f"contains {lost} that the database does not have" in refused.text
     assert settings() == before
     assert type_in("coordinator restore after.transfer --json").json["awaited"] == ["alice", "bob", "carol"]
     type_in(f"coordinator restore {choice}")
@@ -236,10 +236,10 @@ def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() 
 def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
     lose_a_revocation_behind_a_stale_status_file()
     type_in("coordinator restore before stale.json --new-log")
-    assert "A new log waits" in type_in("doctor", ends=3).text
+    assert "a new log is waiting" in type_in("doctor", ends=3).text
 
     assert type_in("coordinator restore status.json --new-log", ends=3).code == "backup.behind_status"
-    assert "A new log waits" not in type_in("doctor", ends=3).text
+    assert "a new log is waiting" not in type_in("doctor", ends=3).text
 
     assert "could go unnoticed" in type_in("coordinator restore --new-log --no-status").text
     shown = type_in("doctor", ends=3).text

@@ -23,7 +23,9 @@ def complaints(*, ends: int) -> list[str]:
     found = type_in("doctor --json", ends=ends).json
     assert found["healthy"] == (ends == 0)
     return [
-        result["says"] for result in found["coordinator"] if result["mark"] != "fact" and "MiB" not in result["says"]
+        result["says"]
+        for result in found["coordinator"]
+        if result["mark"] != "fact" and "MiB" not in result["says"]
     ]
 
 
@@ -32,7 +34,7 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
     set_up_founded()
     with running(settings()):
         assert complaints(ends=0) == []
-    assert complaints(ends=3) == ["It does not run"]
+    assert complaints(ends=3) == ["The coordinator is not running"]
     Path(DIRECTORY).rename("elsewhere")
     assert type_in("doctor --data-dir elsewhere", ends=3).out.endswith(
         "coordinator run --data-dir elsewhere\n"
@@ -42,13 +44,13 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
 @pytest.mark.parametrize(
     ("mishap", "says"),
     [
-        (lambda: None, "it waits for alice, bob and carol to join"),
-        (lambda: (DIRECTORY / "log.key").chmod(0o644), "Other users of this machine can read"),
+        (lambda: None, "is waiting for alice, bob, and carol to join"),
+        (lambda: (DIRECTORY / "log.key").chmod(0o644), "Other users of this computer can read"),
         (lambda: (DIRECTORY / "log.key").write_text("x"), "log.key"),
-        (lambda: (DIRECTORY / "tls.key").write_text("x"), "are not a certificate and its unencrypted key"),
+        (lambda: (DIRECTORY / "tls.key").write_text("x"), "are not a TLS certificate and its matching"),
         (lambda: (DIRECTORY / "coordinator.db").write_text("x" * 9999), "database"),
         (lambda: (DIRECTORY / "high-water-mark").write_text("x"), "is damaged"),
-        (lambda: (DIRECTORY / "published").write_text("x"), "It cannot write in"),
+        (lambda: (DIRECTORY / "published").write_text("x"), "The coordinator cannot write to"),
         (lambda: add_setting("color = 1"), "color is not a known field"),
     ],
 )
@@ -81,7 +83,7 @@ def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
     set_up_founded()
     change_setting(settings().directory, "address", "127.0.0.1:1")
     with running(settings()):
-        assert complaints(ends=0) == ["127.0.0.1:1 cannot be reached from here: Connection refused"]
+        assert complaints(ends=0) == ["127.0.0.1:1 is not reachable from this computer: Connection refused"]
 
 
 def test_the_advice_before_a_command_ends_in_one_colon() -> None:
@@ -93,9 +95,9 @@ def test_the_advice_before_a_command_ends_in_one_colon() -> None:
 def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
     set_up_founded()
     type_in("coordinator rotate-key")
-    assert "This directory lacks that new key" not in complaints(ends=3)
+    assert "This coordinator does not have the proposed log key" not in complaints(ends=3)
     change_setting(settings().directory, "log_key", "log.key")
-    assert "This directory lacks that new key" in complaints(ends=3)
+    assert "This coordinator does not have the proposed log key" in complaints(ends=3)
 
 
 def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:

@@ -17,7 +17,10 @@ def files() -> dict[Path, bytes]:
 
 def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
     shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
-    invited = [read_invitation(invitation_text) for invitation_text in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
+    invited = [
+        read_invitation(invitation_text)
+        for invitation_text in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)
+    ]
     assert [invitation.name for invitation in invited] == ["alice", "bob", "carol"]
     pinned = certificate_fingerprint(Path("my directory/certificate.pem").read_bytes())
     assert {(invitation.address, invitation.fingerprint) for invitation in invited} == {
@@ -42,7 +45,7 @@ def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_t
 ) -> None:
     shown = type_in(f"{INIT} {options}").text
     assert (settings().address, settings().listen) == (address, listen)
-    assert ("Only this machine" in shown) == address.startswith(("127.", "localhost"))
+    assert ("only from this computer" in shown) == address.startswith(("127.", "localhost"))
 
 
 def test_only_its_owner_can_read_the_directory() -> None:
@@ -53,15 +56,15 @@ def test_only_its_owner_can_read_the_directory() -> None:
 @pytest.mark.parametrize(
     ("line", "says"),
     [
-        ("coordinator init acme --product widget", "a --signer for each founder"),
+        ("coordinator init acme --product widget", "both --product and --signer"),
         (f"coordinator init ACME {THREE}", "ACME is no name"),
-        (f"{INIT} --signer dan", "like alice=engineering"),
+        (f"{INIT} --signer dan", "such as alice=engineering"),
         ("coordinator init acme --product widget --signer alice=engineering", "[policy."),
-        (f"{INIT} --policy policy.toml", "or else only --policy"),
+        (f"{INIT} --policy policy.toml", "or --policy alone"),
         ("coordinator init acme --policy missing.toml", "cannot be read"),
-        (f"{INIT} --listen 0.0.0.0:7443", "must say where"),
-        (f"{INIT} --address 0.0.0.0", "write it like"),
-        (f"{INIT} --address a.example:99999", "write it like"),
+        (f"{INIT} --listen 0.0.0.0:7443", "--address was not specified"),
+        (f"{INIT} --address 0.0.0.0", "expected an address such as"),
+        (f"{INIT} --address a.example:99999", "expected an address such as"),
         (f"{INIT} --address a.example --listen 127.0.0.1:0", "fixed port"),
         (f"{INIT} --passphrase-file missing", "cannot be read"),
         (f"{INIT} --database postgresql://acme:hunter2@db.example/acme", "~/.pgpass"),
@@ -69,7 +72,7 @@ def test_only_its_owner_can_read_the_directory() -> None:
         (f"{INIT} --database postgresql://acme@127.0.0.1:1/acme", "database"),
         (f"{INIT} --database mysql://db.example/acme", "database"),
         (f"{INIT} --database /dev/null/acme.db", "database"),
-        (f"{INIT} --data-dir /dev/null/acme", "Nothing can be written"),
+        (f"{INIT} --data-dir /dev/null/acme", "Cannot write to"),
     ],
 )
 def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> None:

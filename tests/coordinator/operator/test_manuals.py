@@ -79,8 +79,8 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     serving = team.serve()
     team.serve("standby")
     shown = team.run("standby", "doctor", ends=3).text
-    assert "It stands by" in shown
-    assert "these witnesses have not answered: alice and bob" in shown
+    assert "The coordinator is on standby" in shown
+    assert "these witnesses have not connected: alice and bob" in shown
     serving.kill()
     team.run("bob", "list")  # a database that has moved waits for its witnesses
     team.release("1.0", approvers="bob")

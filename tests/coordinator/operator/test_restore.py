@@ -174,7 +174,9 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory
     assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving
-        assert "A new log waits for alice, bob or carol" in type_in("doctor", ends=3).text
+        assert (
+            "The proposal for a new log is waiting for alice, bob, or carol" in type_in("doctor", ends=3).text
+        )
 
 
 def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:

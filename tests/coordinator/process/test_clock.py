@@ -37,16 +37,16 @@ def objection(clock: LogClock, head: datetime | None = None) -> str:
 def test_a_clock_may_lag_behind_the_newest_entry_only_by_the_skew() -> None:
     clock = Time(NOW).clock()
     assert not objection(clock, NOW + SKEW)
-    assert "by the newest entry" in objection(clock, NOW + SKEW + MOMENT)
+    assert "according to the newest log entry" in objection(clock, NOW + SKEW + MOMENT)
 
 
 @pytest.mark.parametrize("off", [YEAR, -YEAR, SKEW + MINUTE + MOMENT, -SKEW - MOMENT])
 def test_a_wrong_clock_alone_dates_nothing_and_goes_on_once_it_is_set(off: timedelta) -> None:
     time = Time(NOW + off)
     clock = time.clock(agreed=False)
-    assert "no caller's clock has agreed" in objection(clock)
+    assert "has not been confirmed by any caller" in objection(clock)
     clock.compare_with_caller(NOW)
-    assert "by the clock of the last caller" in objection(clock)
+    assert "according to the last caller's clock" in objection(clock)
     time.now = NOW
     clock.compare_with_caller(NOW)
     assert not objection(clock)
@@ -69,7 +69,7 @@ def test_a_clock_that_was_set_writes_nothing_until_it_is_right_or_another_agrees
     time.pass_by(timedelta(days=3))
     assert not objection(clock), "through a quiet night no caller is needed"
     time.now += off
-    assert "by the time that has passed" in objection(clock)
+    assert "according to the time elapsed" in objection(clock)
     time.now -= off
     assert not objection(clock)
     time.now += HOUR  # in which the whole machine stood still, and counted nothing
@@ -97,7 +97,7 @@ def test_nothing_is_written_while_clock_and_database_differ(off: timedelta) -> N
     clock = Time(NOW).clock()
     clock.compare_with_database(lambda: NOW + off)
     assert not clock.is_near_database
-    assert "by the database's clock" in objection(clock)
+    assert "according to the database's clock" in objection(clock)
     clock.compare_with_database(lambda: NOW + timedelta(seconds=1))
     assert not objection(clock)
 

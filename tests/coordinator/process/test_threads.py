@@ -12,7 +12,7 @@ from quorumseal.errors import QuorumsealError
 def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
     waiting: BatchQueue[str, int] = BatchQueue(3)
     first, gone, last = map(waiting.put, "abc")
-    with pytest.raises(QuorumsealError, match="wait for the writer"):
+    with pytest.raises(QuorumsealError, match="queue is full"):
         waiting.put("d")
     gone.cancel()
     waiting.complete_oldest(1)

@@ -53,5 +53,5 @@ def test_a_full_disk_leaves_the_old_file_and_no_draft(
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../up", "in/side", "/root"])
 def test_only_plain_names_are_published(tmp_path: Path, name: str) -> None:
-    with pytest.raises(ValueError, match="no plain file name"):
+    with pytest.raises(ValueError, match="not a plain file name"):
         PublishDirectory(tmp_path).add(name, b"bytes")

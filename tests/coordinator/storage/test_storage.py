@@ -129,7 +129,7 @@ def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> No
     [
         ("CREATE TABLE log_head (size INTEGER)", "coordinator.database_format"),
         ("UPDATE identity SET version = 99", "coordinator.database_format"),
-        ("UPDATE identity SET organization = 'zebra'", "coordinator.other_organization"),
+        ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organization"),
         ("DROP TABLE labels", "coordinator.incomplete"),
         ("DELETE FROM identity", "coordinator.incomplete"),
         ("DELETE FROM head", "coordinator.incomplete"),

@@ -28,7 +28,7 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: D
         batch.step.submit(sign(db_org.draft(), "rita"))
         batch.step.adopt_policy(proposal)
 
-    with pytest.raises(ValueError, match="begins a log"):
+    with pytest.raises(ValueError, match="starts a new log"):
         db_org.writer.run(append_and_begin).result()
     db_org.check_stored()
 

@@ -164,7 +164,7 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) 
     db_org.clock_error = 1000 * DAY
     db_org.restart(agreed=False)
     db_org.writer.run(lambda batch: batch.transaction.kv_put("kind", "name", b"")).result()
-    with refuses("coordinator.read_only", "no caller's clock"):
+    with refuses("coordinator.read_only", "not been confirmed by any caller"):
         db_org.writer.run(lambda batch: batch.step.process_timers()).result()
     db_org.check_stored()
 
