@@ -10,7 +10,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.keys import ssh_agent
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.system.http_client import HttpRequestError, _Proxy, fetch
-from quorumseal_addons.ci.as_job import _fetch_githubs_token
+from quorumseal_addons.ci.as_job import _fetch_github_token
 from quorumseal_addons.dashboard.phone.page_file import is_our_page, write_page
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.http_exchanges import ok
@@ -44,7 +44,7 @@ def _ask_agent(answer: bytes) -> bool:
 
 def _fetch_token(answer: bytes) -> bool:
     with answering(answer), patch.dict(os.environ, _RUNNER):
-        return bool(_fetch_githubs_token("a"))
+        return bool(_fetch_github_token("a"))
 
 
 def _compare_page(said: bytes) -> bool:
