@@ -1,6 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the command-line interface for ``python -m quorumseal``."""
+"""The entry point of the ``quorumseal`` command and of ``python -m quorumseal``."""
 
-from quorumseal.cli.main import entry
+import sys
+from importlib import import_module
 
-entry()
+
+def main() -> None:
+    """Run the command-line interface, and exit the process."""
+    # msgspec imports typing_extensions if it is installed, and otherwise uses the standard library. That
+    # import would make ``verify`` a tenth slower, so the module is hidden while msgspec loads (ADR 32).
+    if "typing_extensions" not in sys.modules:
+        sys.modules["typing_extensions"] = None  # type: ignore[assignment]
+        import_module("msgspec")
+        del sys.modules["typing_extensions"]
+    from quorumseal.cli.main import entry
+
+    entry()
+
+
+if __name__ == "__main__":
+    main()

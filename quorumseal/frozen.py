@@ -2,7 +2,7 @@
 """The base class for immutable values, and their conversion to JSON-compatible data.
 
 ``Frozen`` is a thin layer over ``msgspec.Struct``. Dataclasses would offer the same features, but defining
-hundreds of them takes longer than everything else that a short command does (ADR 0032). Quorumseal does not
+hundreds of them takes longer than everything else that a short command does (ADR 32). Quorumseal does not
 use msgspec's decoders, because signed documents need the stricter parser in ``proofs.strict_json``.
 """
 
