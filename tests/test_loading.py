@@ -10,9 +10,15 @@ from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[1]
-MAX_LINES_LOADED = 15_000
+MAX_CODE_LINES_LOADED = 11_000
 MAX_COMMANDS = 45
-UNWANTED = {"coordinator", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
+UNWANTED = {"coordinator", "jwt", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
+
+
+def count_code_lines(file: Path) -> int:
+    """Count the lines of a module, except for docstrings, comments, and blank lines."""
+    without_docstrings = re.sub(r'(?ms)^ *""".*?"""', "", file.read_text())
+    return len(re.findall(r"(?m)^ *[^ #\n]", without_docstrings))
 
 
 @pytest.mark.slow
@@ -23,7 +29,7 @@ def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Proc
     places = (ROOT.joinpath(*name.split(".")) for name in loaded)
     files = (place / "__init__.py" if place.is_dir() else place.with_suffix(".py") for place in places)
     assert "signer_agent.replica.witness" in loaded
-    assert sum(file.read_bytes().count(b"\n") for file in files if file.exists()) <= MAX_LINES_LOADED
+    assert sum(count_code_lines(file) for file in files if file.exists()) <= MAX_CODE_LINES_LOADED
     assert not loaded & UNWANTED
 
 

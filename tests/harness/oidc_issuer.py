@@ -68,6 +68,7 @@ class FakeOidcIssuer:
     def policy_lines(self, person: str = "rita", machine: str = "pipelines") -> str:
         """For the end of a policy.toml."""
         job = self.job(machine=machine).to_json()
+        job["provider"] = job.pop("forge")
         lines = "".join(f'{name} = "{value}"\n' for name, value in job.items() if name != "product")
         return f'\n[jobs.widget]\n{lines}\n[accounts."{self.forge}.com"]\n{person} = "{ACCOUNT}"\n'
 
