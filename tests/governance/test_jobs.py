@@ -102,7 +102,7 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ('provider = "github"', 'provider = "gitea"', "github or gitlab"),
         ("release.yml", "release.yml asks for nothing", "the workflow of the CI job"),
         ('provider = "github"', 'provider = "github"\nbranch = "main"', "branch"),
-        ('provider = "github"', "", "forge"),
+        ('provider = "github"', "", "provider"),
     ],
 )
 def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
