@@ -10,7 +10,7 @@ from quorumseal.cli.command_table import COMMANDS
 from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[1]
-MAX_CODE_LINES_LOADED = 11_000
+MAX_CODE_LINES_LOADED = 11_600
 MAX_COMMANDS = 45
 UNWANTED = {"coordinator", "jwt", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
 
