@@ -36,7 +36,7 @@ _EXITS: Final = {
 def arguments_of(command: str) -> tuple[Action, ...]:
     parser = ArgumentParser(add_help=False)
     load_command(command).add_arguments(parser)
-    parser.add_argument("--json", action="store_true", help="write the answer as JSON")
+    parser.add_argument("--json", action="store_true", help="print the result as JSON")
     return tuple(action for action in parser._actions if action.help != SUPPRESS)  # noqa: SLF001 - no other way
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each error that a member can meet has its words, whatever a coordinator makes of its facts."""
+"""Every error that a member can see has a message, even if the coordinator omits or forges its facts."""
 
 import ast
 from pathlib import Path
@@ -49,7 +49,7 @@ def test_each_next_command_exists() -> None:
     ("release", "shown"),
     [
         ("widget@1.0", "widget@1.0"),
-        *((each, "PRODUCT@VERSION") for each in ("--yes", "a;b", "a\n", 7, ("a",))),
+        *((unsafe, "PRODUCT@VERSION") for unsafe in ("--yes", "a;b", "a\n", 7, ("a",))),
     ],
 )
 def test_a_command_holds_only_a_plain_word_of_a_coordinator(release: str, shown: str) -> None:

@@ -1,11 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where add-ons meet the core.  ``quorumseal.addon_registry`` names their modules as strings.
+"""The interfaces between the core of Quorumseal and its add-ons.
 
-A command or a service asks its ``host``.  A command may also make ``proposals``.
-``inspectors`` and the readers of ``images`` and ``diffs`` each run as a ``child_process``.
-``outlets`` are the coordinator's services that follow the log; ``releases`` has those that publish and
-withdraw, and ``deliveries`` what they keep.  ``calls`` reach them from an agent, and ``passkeys`` is for
-people who have no agent.
+The core never imports an add-on statically. ``quorumseal.addon_registry`` lists each add-on's modules, and
+the core loads them when they are needed. A module is one of four kinds.
 
-An add-on that is missing, crashes or hangs never stops the core, and never counts as a check that passed.
+A *command* is a subcommand of ``quorumseal``. It reads the log through a host object (``host``), and it can
+ask the agent to propose a policy change (``proposals``).
+
+A *service* runs in a background thread of an agent or a coordinator, and also receives a host object. A
+coordinator's host offers more: services can follow the log (``log_subscribers``), answer RPCs from agents
+(``rpc``), and enroll passkeys (``passkeys``). ``release_exporters`` builds on that to publish files for each
+valid release, and records its progress with ``delivery_state``.
+
+A *worker* parses untrusted data, so it runs in a separate process that is not given the signing key
+(``child_process``). Workers inspect artifacts (``inspectors``), render diffs (``diffs``), and look up
+container images (``images``).
+
+A *hook* provides a function that the core calls directly for one feature (``hooks``).
+
+If a service or a worker is missing, crashes, or hangs, the core keeps running. An add-on's failure never
+counts as a check that passed.
 """

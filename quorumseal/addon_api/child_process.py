@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How the core asks an add-on that reads hostile bytes: in a process of its own, which has no key."""
+"""Runs an add-on's worker module in a child process.
+
+Workers parse untrusted data such as archives. A separate process keeps a crash or a memory bug in a parser
+away from the process that has unlocked the signing key. The child process is not a sandbox by itself.
+"""
 
 import os
 import subprocess
@@ -9,7 +13,7 @@ from typing import Final, Protocol
 
 from quorumseal.errors import QuorumsealError, require
 
-_LOGINS: Final = ("VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_")
+_KMS_CREDENTIAL_PREFIXES: Final = ("VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_")
 
 
 class Worker(Protocol):
@@ -20,27 +24,34 @@ class Worker(Protocol):
 
 
 def keyless_environment() -> dict[str, str]:
-    """The login at a key service is as good as the key."""
-    return {name: value for name, value in os.environ.items() if not name.startswith(_LOGINS)}
+    """Return the environment without key management service (KMS) credentials, which would allow signing."""
+    return {
+        name: value for name, value in os.environ.items() if not name.startswith(_KMS_CREDENTIAL_PREFIXES)
+    }
 
 
-def ask_child(module: str, question: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
-    """Return what a module writes to its standard output; refuse if it fails, stalls or says too much."""
+def ask_child(module: str, request: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
+    """Run a worker module with ``request`` as its standard input, and return its standard output.
+
+    Raises:
+        QuorumsealError: With the code ``add_on.failed``, if the worker fails, times out, or writes more than
+            ``max_bytes``.
+    """
     try:
-        with TemporaryFile() as answer:
-            subprocess.run(  # noqa: S603 - a module of our own table
-                # -P: else Python would load modules from the present directory, where a download can be.
+        with TemporaryFile() as output:
+            subprocess.run(  # noqa: S603 - the module name comes from the add-on registry
+                # Without -P, Python would import from the current directory, which may contain downloads.
                 [sys.executable, "-P", "-m", module],
                 env=keyless_environment(),
-                input=question,
-                stdout=answer,
+                input=request,
+                stdout=output,
                 stderr=subprocess.DEVNULL,
                 timeout=max_seconds,
                 check=True,
             )
-            answer.seek(0)
-            written = answer.read(max_bytes + 1)
+            output.seek(0)
+            response = output.read(max_bytes + 1)
     except (OSError, subprocess.SubprocessError):
         raise QuorumsealError("add_on.failed") from None
-    require(len(written) <= max_bytes, "add_on.failed")
-    return written
+    require(len(response) <= max_bytes, "add_on.failed")
+    return response

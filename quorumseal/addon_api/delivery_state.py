@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an outlet of releases keeps in the coordinator's database."""
+"""The progress records that a ``ReleaseExporter`` stores in the coordinator's database."""
 
 from collections.abc import Callable
 from typing import Final
@@ -8,10 +8,11 @@ from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
 
 AGENDA: Final = "agenda"
+"""The database key under which an add-on's ``DeliveryCursor`` is stored."""
 
 
 class DeliveryCursor(Document):
-    """How far it has read the log, and which releases it must still look at."""
+    """The log position that an exporter has reached, and the releases that it still has to process."""
 
     TYPE = "https://quorumseal.dev/agenda/v1"
 
@@ -20,7 +21,7 @@ class DeliveryCursor(Document):
 
 
 class DeliveryRecord(Document):
-    """What it has published of one release, or has begun to."""
+    """Records that an exporter has started to publish files for a release, and whether it has finished."""
 
     TYPE = "https://quorumseal.dev/delivered/v1"
 
@@ -30,16 +31,18 @@ class DeliveryRecord(Document):
 
 
 def find_delivered(
-    recall: Callable[[str, str], bytes | None], add_on: str, release: str
+    get_value: Callable[[str, str], bytes | None], add_on: str, release: str
 ) -> DeliveryRecord | None:
-    kept = recall(add_on, f"release {release}")
-    return None if kept is None else read_file(kept, DeliveryRecord)
+    """Return an add-on's record for a release, or None if the add-on has published nothing for it."""
+    stored = get_value(add_on, f"release {release}")
+    return None if stored is None else read_file(stored, DeliveryRecord)
 
 
 def keep_delivered(
-    remember: Callable[[str, str, bytes | None], None],
+    put_value: Callable[[str, str, bytes | None], None],
     add_on: str,
     release: str,
     delivered: DeliveryRecord | None,
 ) -> None:
-    remember(add_on, f"release {release}", None if delivered is None else write_file(delivered))
+    """Store an add-on's record for a release, or delete the record if ``delivered`` is None."""
+    put_value(add_on, f"release {release}", None if delivered is None else write_file(delivered))

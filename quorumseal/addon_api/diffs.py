@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The change between two releases: a child process draws it, and a pager or a browser shows it."""
+"""Renders the diff between two releases in a child process, and displays it in a pager or a browser."""
 
 import json
 import os
@@ -23,11 +23,11 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 
 MAX_DIFF_SECONDS: Final = 300.0
-_MAX_DRAWN_BYTES: Final = 256 << 20
+_MAX_DIFF_BYTES: Final = 256 << 20
 
 
 class DiffFormat(StrEnum):
-    """How a change is drawn."""
+    """The output format of a diff: terminal text, an HTML page, or JSON."""
 
     SCREEN = "screen"
     PAGE = "page"
@@ -35,68 +35,66 @@ class DiffFormat(StrEnum):
 
     @classmethod
     def asked(cls, *, as_page: bool, as_json: bool) -> "DiffFormat":
+        """Return the format that ``--html`` and ``--json`` select. ``--html`` takes precedence."""
         return cls.PAGE if as_page else cls.JSON if as_json else cls.SCREEN
 
 
 class DiffParams(JsonObject):
-    """What the child reads from its standard input."""
+    """The request that the diff worker reads from its standard input."""
 
     sample: InspectionInput
     form: DiffFormat
     width: int
     color: bool = False
     source: str | None = None
-    """A git repository or a commit on this machine."""
+    """The local Git repository or commit that was given with ``--source``."""
 
 
 def ask_for_diff(params: DiffParams) -> str:
-    """Return the change as it is drawn."""
+    """Run the diff worker, and return the diff in the format that ``params`` specifies."""
     if not DIFF_READERS:
-        raise UserFacingError(
-            "usage.install", "The change needs the add-on inspect", "Install all of Quorumseal."
-        )
-    question = json.dumps(params.to_json()).encode()
+        reason = "Viewing a diff requires the inspect add-on, which is missing"
+        raise UserFacingError("usage.install", reason, "Reinstall Quorumseal with all of its add-ons.")
+    request = json.dumps(params.to_json()).encode()
     try:
         return ask_child(
-            DIFF_READERS[0], question, max_bytes=_MAX_DRAWN_BYTES, max_seconds=MAX_DIFF_SECONDS
+            DIFF_READERS[0], request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS
         ).decode()
     except QuorumsealError:
-        next_step = (
-            "Check that --source names a git repository or a commit." if params.source else "Try again."
-        )
-        raise UserFacingError("review.diff", "The change could not be read", next_step) from None
+        next_step = "Check that --source is a Git repository or a commit." if params.source else "Try again."
+        raise UserFacingError("review.diff", "The diff could not be generated", next_step) from None
 
 
-def show_diff(drawn: str, form: DiffFormat, stream: TextIO) -> object:
-    """Show a change, and return what the command's JSON says of it."""
+def show_diff(rendered: str, form: DiffFormat, stream: TextIO) -> object:
+    """Display a rendered diff, and return the value that represents it in the command's ``--json`` output."""
     if form is DiffFormat.JSON:
-        return {"files": json.loads(drawn)}
+        return {"files": json.loads(rendered)}
     if form is DiffFormat.SCREEN:
-        _page(drawn, stream)
+        _show_in_pager(rendered, stream)
         return None
     try:
         with NamedTemporaryFile(prefix="quorumseal-change-", suffix=".html", delete=False) as file:
-            file.write(drawn.encode())
+            file.write(rendered.encode())
     except OSError as error:
-        reason = f"The page cannot be written: {error.strerror}"
+        reason = f"Cannot write the diff to a temporary file: {error.strerror}"
         raise UserFacingError(
-            "usage.file", reason, "Make room, or name another directory in TMPDIR."
+            "usage.file", reason, "Free up disk space, or set TMPDIR to another directory."
         ) from None
-    Screen(stream).say(Severity.FACT, f"The change is in {shell_quote(file.name)}, which only you can read")
+    Screen(stream).say(Severity.FACT, f"Wrote the diff to {shell_quote(file.name)}, which only you can read.")
     if sys.stdout.isatty():
         webbrowser.open(Path(file.name).as_uri())
     return {"page": file.name}
 
 
-def _page(text: str, stream: TextIO) -> None:
+def _show_in_pager(text: str, stream: TextIO) -> None:
     if stream.isatty() and os.environ.get("TERM") != "dumb":
-        # Without a pager, the terminal scrolls.
+        # If the pager cannot be run, fall back to printing the text directly.
         with suppress(OSError, ValueError, IndexError, subprocess.CalledProcessError):
-            subprocess.run(  # noqa: S603 - the user's own choice
+            subprocess.run(  # noqa: S603 - the user chooses the pager
                 shlex.split(os.environ.get("PAGER", "less -R")),
                 input=text.encode(),
                 stdout=stream,
-                env={"LESS": "FRXPsSpace goes on, q leaves", "LESSCHARSET": "utf-8", **os.environ},
+                env={"LESS": "FRXPsPress Space for more, or q to quit", "LESSCHARSET": "utf-8", **os.environ},
                 check=True,
             )
             return

@@ -119,7 +119,7 @@ class JobRequester(Protocol):
         address: str | None,
         as_json: bool,
     ) -> None:
-        """Send a CI job's request to the coordinator at ``address``, or print the audience if that is None."""
+        """Send a CI job's request to the coordinator at ``address``, or print the audience if it is None."""
 
 
 class JobChecker(Protocol):

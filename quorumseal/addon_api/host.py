@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the agent and the coordinator offer to an add-on's commands and services."""
+"""The host interfaces, through which an add-on's commands and services use an agent or a coordinator."""
 
 import logging
 import threading
@@ -25,51 +25,70 @@ _Host_contra = TypeVar("_Host_contra", contravariant=True)
 
 
 class AddOnHost(Protocol):
-    """The program in which an add-on runs.  It offers no signing key."""
+    """The agent or coordinator in which an add-on runs. A host does not expose a signer's signing key."""
 
     @property
     def settings_file(self) -> Path:
-        """In it, each add-on has one table of its own."""
+        """The path of the host's TOML settings file, in which each add-on has its own table."""
 
     def log(self, *, wait_seconds: float = 0) -> AbstractContextManager[tuple[LogState, LogHistory]]:
-        """Return the log as it is now; it may wait for an entry that the last call did not have."""
+        """Open the current state and history of the log.
 
-    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]: ...
+        The host may first wait up to ``wait_seconds`` for an entry that was added since the previous call.
+        """
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Return the available attachments that have these digests, keyed by digest."""
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        """Return once a statement stands in the log."""
+        """Submit a signed statement, and return when it is in the log."""
 
-    def report(self, add_on: str, about: str, trouble: UserFacingError | None) -> bool:
-        """Keep a trouble, or that it is over, for those who can mend it; return whether that is news."""
+    def report(self, add_on: str, about: str, error: UserFacingError | None) -> bool:
+        """Record an add-on's current error for the host's operator, or clear it if ``error`` is None.
+
+        Args:
+            add_on: The name of the add-on.
+            about: The subject of the error, such as a release. Each subject has at most one current error.
+
+        Returns:
+            Whether the recorded error changed, so that callers can avoid logging an error repeatedly.
+        """
 
 
 class AgentHost(AddOnHost, Protocol):
-    """A host that has verified the log for itself."""
+    """An agent as the host of an add-on. The agent has verified the log itself."""
 
     @property
     def pinned(self) -> str:
-        """The root that its owner has confirmed."""
+        """The digest of the root of trust that the agent's owner has confirmed."""
 
     @property
     def name(self) -> str:
-        """Its owner's."""
+        """The name of the agent's owner."""
 
     @property
     def directory(self) -> Path:
-        """Its home, in which an add-on may keep files."""
+        """The agent home directory, in which an add-on may store files."""
 
     @property
     def agent_key(self) -> PrivateKey:
-        """It calls and cosigns, and approves nothing.  What an add-on signs must begin with its own words."""
+        """The agent key, which authenticates RPCs and cosigns the log but cannot approve releases.
+
+        An add-on must start everything that it signs with a prefix of its own (domain separation), so that
+        the signature cannot be reused for another purpose.
+        """
 
     def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        """Return the answer of an add-on's service in the coordinator; nothing if it has none in time."""
+        """Send a message to an add-on's service in the coordinator, and return the response.
+
+        The response is empty if the service has no answer within ``wait_seconds``.
+        """
 
     def entries(self, position: int) -> Iterator[bytes]:
-        """Yield the entries from a position on, as of the last ``log``."""
+        """Yield the log entries from ``position`` onward, as of the most recent call to ``log``."""
 
     def copy(self) -> Iterator[Item]:
-        """Yield all that the replica has, without asking the coordinator for new entries."""
+        """Yield the entire contents of the agent's replica, without fetching new entries first."""
 
 
 class Service(Protocol[_Host_contra]):
@@ -93,37 +112,42 @@ def _load_provider() -> AgentHostProvider:
 
 
 def add_host_options(parser: ArgumentParser) -> None:
-    """Add the options by which an add-on's command finds its agent."""
+    """Add ``--home``, ``--from``, and ``--out`` to an add-on's command. See ``AgentOptions``."""
     _load_provider().add_host_options(parser)
 
 
 def open_host(options: AgentOptions) -> AbstractContextManager[AgentHost]:
+    """Open the agent that the options select, as the host of an add-on's command."""
     return _load_provider().open_host(options)
 
 
 @contextmanager
 def reporting(host: AddOnHost, add_on: str, about: str = "") -> Iterator[None]:
-    """Let no failure out of the block.  An add-on raises ``UserFacingError`` to say how it is mended."""
+    """Catch any exception in the block, report it to the host, and log it unless it is a repeat.
+
+    If the block succeeds, the previously reported error is cleared. An add-on should raise
+    ``UserFacingError`` when it can tell the operator how to fix the problem.
+    """
     try:
         yield
     except Exception as error:
-        what = f"{add_on} for {about}" if about else add_on
+        subject = f"{add_on} for {about}" if about else add_on
         if isinstance(error, UserFacingError):
-            reason, next_step, command = f"{what}: {error.reason}", error.next_step, error.command
+            reason, next_step, command = f"{subject}: {error.reason}", error.next_step, error.command
         elif isinstance(error, ModuleNotFoundError):
-            reason, next_step, command = f"{what} lacks {error.name}", "Install Quorumseal again.", ""
+            reason, next_step, command = f"{subject} cannot import {error.name}", "Reinstall Quorumseal.", ""
         else:
-            reason, next_step, command = f"{what} has failed", "The running log says more.", ""
+            reason, next_step, command = f"{subject} has failed", "See the application log for details.", ""
         if host.report(add_on, about, UserFacingError(ADD_ON_FAILED, reason, next_step, command=command)):
-            is_foreseen = isinstance(error, UserFacingError)
+            is_expected = isinstance(error, UserFacingError)
             advice = f"{next_step} {command}".rstrip()
-            logging.getLogger(add_on).error("%s. %s", reason, advice, exc_info=not is_foreseen)
+            logging.getLogger(add_on).error("%s. %s", reason, advice, exc_info=not is_expected)
     else:
         host.report(add_on, about, None)
 
 
 def start_services(modules: Iterable[str], host: AddOnHost, stop: threading.Event) -> list[threading.Thread]:
-    """Call ``serve(host, stop)`` of each module in a thread of its own."""
+    """Start one daemon thread for each ``Service`` module, and return the threads."""
 
     def serve(module: str) -> None:
         name = module.removeprefix("quorumseal_addons.").partition(".")[0]
@@ -132,10 +156,10 @@ def start_services(modules: Iterable[str], host: AddOnHost, stop: threading.Even
                 service: Service[AddOnHost] = import_module(module)
                 service.serve(host, stop)
             except UserFacingError as error:
-                error.reason = f"it is off until a restart: {error.reason}"
+                error.reason = f"disabled until the next restart: {error.reason}"
                 raise
 
-    threads = [threading.Thread(target=serve, args=(each,), name=each, daemon=True) for each in modules]
+    threads = [threading.Thread(target=serve, args=(name,), name=name, daemon=True) for name in modules]
     for thread in threads:
         thread.start()
     return threads

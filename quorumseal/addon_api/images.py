@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a registry has under an address.  A child process asks it, so no parser runs beside a signing key."""
+"""Looks up container images in their registries.
+
+The lookup runs in a child process, so that a registry's untrusted responses are not parsed in the process
+that has unlocked the signing key.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -13,26 +17,26 @@ from quorumseal.record.findings import Finding
 from quorumseal.terminal.untrusted_text import visible
 
 MAX_DESCRIPTION_SECONDS: Final = 20.0
-"""For all images together: a person waits for it."""
+"""The time limit for looking up all the images together. It is short because a user is waiting."""
 UNAVAILABLE_CODES: Final = frozenset(
     {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
 )
 
 
 class ImageQuery(JsonObject):
-    """An image as people write it after ``docker pull``."""
+    """A request to look up one image. ``address`` is an image reference as used with ``docker pull``."""
 
     address: str
     name: str | None = None
-    """What a request calls it; without one, it gets a name."""
+    """The image's artifact name in the release request. If it is None, the worker derives a name."""
     before: str | None = None
-    """The digest of the image that was released before."""
+    """The digest of the image in the previous release, for comparison."""
     fetch: tuple[str, ...] | None = None
     """The agent's ``fetch`` setting, which must allow the address. None if the user typed the address."""
 
 
 class ImageQueries(Document):
-    """What the child reads from its standard input."""
+    """The request that the image worker reads from its standard input."""
 
     TYPE = "https://quorumseal.dev/wanted-images/v1"
 
@@ -40,7 +44,7 @@ class ImageQueries(Document):
 
 
 class ImageLookupFailure(JsonObject):
-    """Why there is no description."""
+    """The error that prevented the worker from describing an image."""
 
     code: str
     reason: str
@@ -48,24 +52,25 @@ class ImageLookupFailure(JsonObject):
 
     @property
     def is_away(self) -> bool:
-        """Else the registry has answered, with something that nobody can approve."""
+        """Whether the image was unavailable. If not, the registry returned an unacceptable image."""
         return self.code in UNAVAILABLE_CODES
 
     def explain(self) -> UserFacingError:
+        """Return the failure as an error whose text is escaped, because it may quote the registry."""
         return UserFacingError(self.code, visible(self.reason), visible(self.next_step))
 
 
 class ImageDescription(JsonObject):
-    """One image, or the trouble with it."""
+    """The result of looking up one image. If the lookup failed, ``trouble`` holds the error."""
 
     artifacts: tuple[Subject, ...] = ()
-    """The image, then each of its platforms."""
+    """The image itself, followed by one artifact for each of its platforms."""
     findings: tuple[Finding, ...] = ()
     trouble: ImageLookupFailure | None = None
 
 
 class ImageDescriptions(Document):
-    """What the child writes to its standard output, in the order in which it was asked."""
+    """The response that the image worker writes to its standard output, in the order of the queries."""
 
     TYPE = "https://quorumseal.dev/image-descriptions/v1"
 
@@ -73,18 +78,19 @@ class ImageDescriptions(Document):
 
 
 def describe(
-    wanted: Sequence[ImageQuery], modules: Sequence[str] = IMAGE_READERS
+    queries: Sequence[ImageQuery], modules: Sequence[str] = IMAGE_READERS
 ) -> tuple[ImageDescription, ...]:
-    question, seconds = write_file(ImageQueries(images=tuple(wanted))), 2 * MAX_DESCRIPTION_SECONDS
+    """Return one description for each query. A failure is reported in the description instead of raised."""
+    request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
     for module in modules:
         try:
-            written = ask_child(module, question, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
-            found = read_file(written, ImageDescriptions).images
-            require(len(found) == len(wanted), "format.malformed")
+            response = ask_child(module, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+            found = read_file(response, ImageDescriptions).images
+            require(len(found) == len(queries), "format.malformed")
         except QuorumsealError:
             continue
         return found
-    reason = "The add-on that reads images gave no answer"
-    next_step = "Try again, or install Quorumseal again."
-    trouble = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
-    return (ImageDescription(trouble=trouble),) * len(wanted)
+    reason = "The add-on that looks up images is missing, failed, or timed out"
+    next_step = "Try again. If the problem persists, reinstall Quorumseal."
+    failure = ImageLookupFailure(code="add_on.failed", reason=reason, next_step=next_step)
+    return (ImageDescription(trouble=failure),) * len(queries)

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Inspectors look into artifacts.  Each is a child process, so no parser runs beside a signing key."""
+"""Runs the inspectors, which examine a release's artifacts and evidence and report findings.
+
+Each inspector runs in a child process, so that untrusted files are not parsed in the process that has
+unlocked the signing key.
+"""
 
 import hashlib
 import json
@@ -22,23 +26,23 @@ INSPECTOR_FAILED: Final = "inspector-failed"
 
 
 class LocalFile(JsonObject):
-    """An artifact or evidence, as the request names it."""
+    """An artifact or an evidence file, with the name and the hash that the request gives it."""
 
     name: str
     sha256: str
     path: str | None = None
-    """A private copy with these bytes, if this machine has one."""
+    """The path of a private local copy that matches the hash, or None if there is no such copy."""
     uri: str | None = None
-    """Only an image has one."""
+    """The location in a registry, if the artifact is a container image."""
 
     @property
     def key(self) -> str:
-        """What an inspector remembers it by.  How bytes are read depends on their name."""
+        """The file's key in the inspectors' cache. It covers the name, which affects how a file is parsed."""
         return hashlib.sha256(f"{self.sha256} {self.name}".encode()).hexdigest()
 
 
 class Baseline(JsonObject):
-    """The last release that a full quorum approved, and that still stands."""
+    """The release to compare with, which is the latest fully approved release that is still valid."""
 
     version: str
     asked_at: datetime
@@ -55,7 +59,7 @@ class JobSource(JsonObject):
 
 
 class InspectionInput(JsonObject):
-    """What an inspector reads from its standard input."""
+    """The request that an inspector reads from its standard input."""
 
     product: Name
     version: str
@@ -64,31 +68,35 @@ class InspectionInput(JsonObject):
     artifacts: tuple[LocalFile, ...]
     evidence: tuple[LocalFile, ...] = ()
     checks: frozenset[Name] = frozenset()
-    """Those that the rule asks of any role, waived or not."""
+    """The checks that the policy's rule requires of any role, including checks that the request waives."""
     source: str | None = None
-    """The product's repository, as the policy names it."""
+    """The product's source repository according to the policy."""
     job: JobSource | None = None
-    """Set if a CI job made the request.  Provenance must then name the same repository and commit."""
+    """Set if a CI job made the request. Provenance must then name the same repository and commit."""
     baseline: Baseline | None = None
-    """Without one, everything counts as new."""
+    """If there is no baseline, all contents are treated as new."""
     memory: str | None = None
-    """The inspectors' own directory.  An earlier artifact is not looked for if a file there has its ``key``."""
+    """The inspectors' cache directory. The agent does not search for a baseline artifact that is cached."""
     fetch: tuple[str, ...] = ()
     """The prefixes of the addresses that an inspector may contact, as in the agent's ``fetch`` setting."""
 
 
 class InspectionResult(JsonObject):
-    """What it writes to its standard output."""
+    """The response that an inspector writes to its standard output."""
 
     findings: tuple[Finding, ...] = ()
     checks: frozenset[Name] = frozenset()
-    """Those that passed."""
+    """The checks that passed."""
     failed: frozenset[Name] = frozenset()
-    """Those that it decides, and that did not pass.  No signer can just state them."""
+    """The checks that the inspector decides and that failed. A signer cannot override them with --check."""
 
     @classmethod
     def unanswered(cls, says: str) -> "InspectionResult":
-        """Whoever can crash or stall an inspector must gain nothing: this is the worst that it could say."""
+        """Return the result for an inspector that did not respond: a critical finding and failed checks.
+
+        This is the worst result that the inspector could have returned, so an attacker gains nothing by
+        crafting a file that crashes or stalls the inspector.
+        """
         return cls(
             findings=(Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says),),
             failed=INSPECTED_CHECKS,
@@ -101,20 +109,20 @@ def inspect(
     *,
     max_seconds: float = MAX_INSPECTION_SECONDS,
 ) -> InspectionResult:
-    """Return what all inspectors found."""
-    answers = [_ask(module, inputs, max_seconds) for module in modules]
+    """Run every inspector, allowing each one ``max_seconds``, and return their combined results."""
+    results = [_run_inspector(module, inputs, max_seconds) for module in modules]
     return InspectionResult(
-        findings=tuple(finding for result in answers for finding in result.findings),
-        checks=frozenset(check for result in answers for check in result.checks),
-        failed=frozenset(check for result in answers for check in result.failed),
+        findings=tuple(finding for result in results for finding in result.findings),
+        checks=frozenset(check for result in results for check in result.checks),
+        failed=frozenset(check for result in results for check in result.failed),
     )
 
 
-def _ask(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
-    question = json.dumps(inputs.to_json()).encode()
+def _run_inspector(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
+    request = json.dumps(inputs.to_json()).encode()
     try:
-        written = ask_child(module, question, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
-        return InspectionResult.read(FieldReader(read_json(written, max_bytes=MAX_INSPECTION_BYTES)))
+        response = ask_child(module, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
+        return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_INSPECTION_BYTES)))
     except QuorumsealError:
-        says = f"Files and evidence were not looked into: {module} gave no answer"
-        return InspectionResult.unanswered(f"{says}. Try again, or install Quorumseal again")
+        message = f"The files and evidence were not inspected because {module} failed or timed out"
+        return InspectionResult.unanswered(f"{message}. Try again, or reinstall Quorumseal")

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An outlet is a coordinator's service that follows the log: it notifies, timestamps or uploads.
+"""The host interface for log subscribers, which are add-on services that react to the coordinator's log.
 
-The log is its outbox, so the writer does nothing for it, and an outlet that is stuck stops no other.
+Subscribers send notifications, obtain timestamps, and upload files, for example. Each subscriber reads the
+log at its own pace, as in the transactional outbox pattern. The coordinator's log writer therefore does no
+work for subscribers, and a stuck subscriber does not delay the others.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,46 +17,56 @@ from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.transport import PublishedRelease
 
 MAX_PAUSE_SECONDS: Final = 60.0
+"""The longest delay between two attempts at a delivery that keeps failing."""
 WAIT_SECONDS: Final = 1.0
+"""How long a subscriber waits for new entries before it checks whether it should stop."""
 
 
 class SubscriberHost(AddOnHost, Protocol):
-    """What only a coordinator offers."""
+    """The operations that a coordinator offers to add-on services, in addition to those of every host."""
 
     @property
     def is_serving(self) -> bool:
-        """Else it stands by."""
+        """Whether this coordinator is the active one, as opposed to a standby."""
 
     def now(self) -> datetime:
-        """By the clock that dates the log."""
+        """Return the current time according to the clock that timestamps log entries."""
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
-        """Return some entries from a position on.  A standby has none, so only one coordinator delivers."""
+        """Return a batch of entries from position ``start``, waiting up to ``wait_seconds`` for new ones.
 
-    def published(self, request: str | None) -> PublishedRelease: ...
+        A standby returns no entries, so that only the active coordinator delivers anything.
+        """
+
+    def published(self, request: str | None) -> PublishedRelease:
+        """Return the published files for a request digest, or only the status file if ``request`` is None."""
 
     def renew_status(self, max_age: timedelta) -> None:
-        """Give the witnesses a new status entry to cosign, unless the last one is younger."""
+        """Append a status entry for witnesses to cosign, unless the latest is newer than ``max_age``."""
 
     def has_published(self, request: str) -> bool:
-        """Whether a bundle can be fetched, and lies in every place that the settings name."""
+        """Return whether a request's bundle can be fetched and is present in every configured location."""
 
     def proposals(self) -> Sequence[Proposal]:
-        """Return those that wait for signatures, or for their turn."""
+        """Return the policy proposals that are waiting for signatures or waiting to become active."""
 
     def get_value(self, add_on: str, name: str) -> bytes | None:
-        """Return what an add-on has kept in the database."""
+        """Return the value that an add-on has stored in the database under ``name``, or None."""
 
-    def put_value(self, add_on: str, name: str, data: bytes | None) -> None: ...
+    def put_value(self, add_on: str, name: str, data: bytes | None) -> None:
+        """Store a value for an add-on in the database, or delete the value if ``data`` is None."""
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
-        """Have this answer what agents send by ``AgentHost.call``."""
+        """Register the handler for the messages that agents send to an add-on with ``AgentHost.call``."""
 
     def admit_jobs(self, admit: JobAdmission) -> None:
-        """Have this decide who may call ``StartForJob``."""
+        """Register the function that authenticates callers of the ``StartForJob`` RPC."""
 
     def expect(self, add_on: str) -> None:
-        """Have ``fetch`` say so while an add-on has not delivered for a release."""
+        """Declare that an add-on delivers files for releases, so that ``fetch`` can report pending ones."""
 
     def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Replace the directory ``RELEASE.ADD_ON`` wherever bundles are published; without files, remove it."""
+        """Replace the directory ``RELEASE.ADD_ON`` wherever bundles are published.
+
+        If ``files`` is empty, the directory is removed.
+        """

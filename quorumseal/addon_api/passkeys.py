@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People with a passkey call no coordinator, so an add-on invites them and carries what they sign.
+"""The host interface for the add-on that serves signers who use a passkey.
 
-The part ``passkey inviter`` has ``read_page(settings_file) -> str``, which returns the origin of their
-page, and ``show_invitation(invitation, page, *, as_json)``.
+These signers have no agent and cannot send RPCs to the coordinator. An add-on therefore invites them (see
+``hooks.PasskeyInviter``), and passes the enrollments and statements that they sign to the coordinator.
 """
 
 from typing import Protocol
@@ -12,10 +12,10 @@ from quorumseal.proofs.signatures.dsse import Envelope
 
 
 class PasskeyHost(SubscriberHost, Protocol):
-    """A coordinator that takes enrollments."""
+    """A coordinator host that also accepts the enrollment of passkeys."""
 
     def check_invitation(self, key_id: str) -> None:
-        """Refuse unless the invitation with this key can still enroll a passkey."""
+        """Raise an error unless the invitation with this key ID can still be used to enroll a passkey."""
 
     def enroll(self, envelope: Envelope) -> None:
-        """Return once an enrollment waits for the root."""
+        """Store a signed enrollment, which then waits for the policy administrators to add the passkey."""

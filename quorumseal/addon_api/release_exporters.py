@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Outlets that publish something for each release that stands, and withdraw it once it does not (D5).
+"""Publishes an add-on's files for each valid release, and withdraws them when it becomes invalid (D5).
 
-Stock tools know no revocation.  So nothing is made for a break-glass, and one rule ends all that was made.
+The files are meant for standard tools such as GPG, which cannot check whether Quorumseal has revoked a
+release. For that reason, nothing is published for a break-glass release, whose approval expires, and all
+add-ons share the logic in this module that withdraws their files.
 """
 
 import threading
@@ -29,7 +31,10 @@ from quorumseal.rules.state import LogState
 from quorumseal.rules.validity import Validity, standing_of
 
 Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
-"""What a delivery depends on beside its release, such as a key.  If that changes, it is made anew."""
+"""A function that identifies what the exported files depend on apart from the release, such as a key.
+
+When the returned string changes, the files are withdrawn and published again.
+"""
 
 
 def publish_beside(
@@ -40,7 +45,10 @@ def publish_beside(
     *,
     edition: Edition = lambda *_: "",
 ) -> None:
-    """Keep the directory ``PRODUCT@VERSION.ADD_ON`` beside the bundle of each release that stands."""
+    """Maintain a directory ``PRODUCT@VERSION.ADD_ON`` next to the bundle of each valid release.
+
+    ``make`` returns the contents of the directory, by file name. This function runs until ``stop`` is set.
+    """
     ReleaseExporter(
         host,
         add_on,
@@ -51,7 +59,11 @@ def publish_beside(
 
 
 class ReleaseExporter:
-    """Calls ``publish`` and ``withdraw`` until they return; after a crash, perhaps twice."""
+    """Follows the log, and calls ``publish`` or ``withdraw`` when the validity of a release changes.
+
+    A callback that raises an exception is retried with exponential backoff. Both callbacks must be
+    idempotent, because a call can be repeated after a crash.
+    """
 
     def __init__(
         self,
@@ -64,10 +76,11 @@ class ReleaseExporter:
     ) -> None:
         self._host, self._add_on = host, add_on
         self._publish, self._withdraw, self._edition = publish, withdraw, edition
-        self._put_off: dict[str, tuple[float, float]] = {}
-        """By release: when to try again, and after which pause.  One that fails holds up no other."""
+        self._retries: dict[str, tuple[float, float]] = {}
+        """The next retry time and backoff delay of each release, so one failure does not block the rest."""
 
     def follow(self, stop: threading.Event) -> None:
+        """Process the log until ``stop`` is set. Errors are reported to the host instead of raised."""
         self._host.expect(self._add_on)
         while not stop.is_set():
             with reporting(self._host, self._add_on):
@@ -76,9 +89,9 @@ class ReleaseExporter:
             stop.wait(WAIT_SECONDS)
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
-        """Note what is new in the log, and deliver what is due."""
-        kept = self._host.get_value(self._add_on, AGENDA)
-        cursor = DeliveryCursor() if kept is None else read_file(kept, DeliveryCursor)
+        """Queue the releases that new log entries affect, and process the queue for about one second."""
+        stored_cursor = self._host.get_value(self._add_on, AGENDA)
+        cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
         if self._host.entries(cursor.position, wait_seconds=wait_seconds):
             with self._host.log() as (state, history):
                 touched = [
@@ -86,37 +99,43 @@ class ReleaseExporter:
                     for ceremony_state in touched_since(cursor.position, state, history)
                 ]
             for release in touched:
-                self._put_off.pop(release, None)
+                self._retries.pop(release, None)
             cursor = DeliveryCursor(
                 position=state.size, due=tuple(dict.fromkeys([*touched[::-1], *cursor.due]))
             )
         elif not self._host.is_serving:
             return
-        ends_at = time.monotonic() + WAIT_SECONDS  # what has just been revoked must not wait for a backlog
-        settled = set()
-        for release in sorted(cursor.due, key=lambda each: self._put_off.get(each, (0.0,))[0]):
+        # Return to the log soon, so that withdrawing a newly revoked release does not wait for a backlog.
+        ends_at = time.monotonic() + WAIT_SECONDS
+        finished = set()
+        for release in sorted(cursor.due, key=lambda name: self._retries.get(name, (0.0,))[0]):
             if stop.is_set() or time.monotonic() > ends_at:
                 break
-            if self._try(release):
-                settled.add(release)
-        cursor = replace(cursor, due=tuple(each for each in cursor.due if each not in settled))
-        if (written := write_file(cursor)) != kept:
+            if self._attempt(release):
+                finished.add(release)
+        cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
+        if (written := write_file(cursor)) != stored_cursor:
             self._host.put_value(self._add_on, AGENDA, written)
 
-    def _try(self, release: str) -> bool:
-        due, pause = self._put_off.get(release, (0, WAIT_SECONDS))
+    def _attempt(self, release: str) -> bool:
+        due, pause = self._retries.get(release, (0, WAIT_SECONDS))
         if time.monotonic() < due:
             return False
         with reporting(self._host, self._add_on, release):
-            if self._settle(release):
-                self._put_off.pop(release, None)
+            if self._reconcile(release):
+                self._retries.pop(release, None)
                 return True
-        self._put_off[release] = time.monotonic() + pause, min(2 * pause, MAX_PAUSE_SECONDS)
+        self._retries[release] = time.monotonic() + pause, min(2 * pause, MAX_PAUSE_SECONDS)
         return False
 
-    def _settle(self, release: str) -> bool:
-        """Return False if a hold runs, which ends without an entry."""
-        had = find_delivered(self._host.recall, self._add_on, release)
+    def _reconcile(self, release: str) -> bool:
+        """Publish or withdraw a release's files so that they match its current validity.
+
+        Returns:
+            False if the release is on hold. A hold expires without a log entry, so the release must stay in
+            the queue.
+        """
+        record = find_delivered(self._host.get_value, self._add_on, release)
         with self._host.log() as (state, history):
             cases = labelled_cases(history, index_keys.released(*release.split("@", 1)))
             conditions = {
@@ -124,7 +143,7 @@ class ReleaseExporter:
                 for ceremony_state in cases
                 if ceremony_state.release == release
             }
-            earlier = None if had is None else load_case(history, had.request)
+            earlier = None if record is None else load_case(history, record.request)
         ceremony_state = conditions.get(Validity.GOOD)
         wanted = (
             DeliveryRecord(
@@ -133,34 +152,33 @@ class ReleaseExporter:
             if ceremony_state
             else None
         )
-        if had is not None and earlier is not None and replace(had, is_done=False) != wanted:
-            keep_delivered(self._host.put_value, self._add_on, release, replace(had, is_done=False))
+        if record is not None and earlier is not None and replace(record, is_done=False) != wanted:
+            keep_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
             self._withdraw(earlier)
-            keep_delivered(self._host.put_value, self._add_on, release, had := None)
-        if ceremony_state is not None and wanted is not None and not (had and had.is_done):
-            keep_delivered(
-                self._host.put_value, self._add_on, release, wanted
-            )  # half of it is withdrawn, too
+            keep_delivered(self._host.put_value, self._add_on, release, record := None)
+        if ceremony_state is not None and wanted is not None and not (record and record.is_done):
+            # Record the attempt first, so that partly published files are also withdrawn later.
+            keep_delivered(self._host.put_value, self._add_on, release, wanted)
             self._publish(ceremony_state)
             keep_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions
 
 
 def touched_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
-    """Yield the releases whose standing the entries from a position on may have changed."""
+    """Yield the releases whose validity may have been changed by the log entries from ``position`` onward."""
     yield from (
         ceremony_state
         for ceremony_state in witnessed_since(history, position)
         if ceremony_state.request.action.releases
     )
-    most = max(state.size - position, 1)
-    stops = (
+    max_count = max(state.size - position, 1)
+    revocations = (
         stored
-        for stored in history.find(index_keys.revocations(), newest=most)
+        for stored in history.find(index_keys.revocations(), newest=max_count)
         if stored.position >= position
     )
-    products = {load_case(history, stored.entry.ceremony or "").request.product for stored in stops}
-    for product in products:  # a revocation reaches its bytes under any version (V6)
+    products = {load_case(history, stored.entry.ceremony or "").request.product for stored in revocations}
+    for product in products:  # A revocation applies to the same files in every version (V6).
         yield from labelled_cases(history, index_keys.released(product))
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
         old, new = LoggedPolicy.of(before.position, before.entry).policy, state.policy

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls from an add-on in an agent to its service in the coordinator.  Neither believes the other's bytes."""
+"""Types for the RPCs that agents and CI jobs send to an add-on's service in the coordinator.
+
+The core passes an add-on's messages on without interpreting them. Both sides must treat them as untrusted.
+"""
 
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
@@ -11,27 +14,38 @@ from quorumseal.rules.state import LogState
 
 
 class AddOnCall(Frozen):
-    """Only the key is proved: a newcomer or an auditor may have any name that no policy lists for it."""
+    """An RPC from an agent to an add-on's service.
+
+    Only ``key`` is authenticated. ``caller`` can be the name of a new signer or an auditor, which no policy
+    associates with that key, so do not base authorization on the name.
+    """
 
     caller: str
     key: PublicKey
     message: bytes
-    """At most a MiB."""
+    """The add-on's own payload, which is at most 1 MiB."""
 
 
 CallHandler: TypeAlias = Callable[[AddOnCall], "bytes | Future[bytes]"]
-"""It runs at its caller's expense, and must not wait: for that it returns a future, which is cancelled when
-the caller stops waiting.  It may raise a ``QuorumsealError`` of the family ``add_on``."""
+"""A function that answers an add-on's RPCs. Its running time is charged to the caller, and it must not block.
+
+To answer later, the function returns a future, which is canceled when the caller stops waiting. The function
+may raise a ``QuorumsealError`` whose code starts with ``add_on.``.
+"""
 
 
 class AdmittedJob(Frozen):
-    """A pipeline's job whose token is good.  ``start`` takes its ``StartForJobRequest``, in a thread."""
+    """A CI job whose OIDC token has been verified."""
 
     person: str
     key: PublicKey
-    """The coordinator's own for jobs."""
+    """The key with which the coordinator signs requests on behalf of CI jobs."""
     start: Callable[[Any], None]
+    """Handles the job's ``StartForJobRequest``. The coordinator calls this function in a worker thread."""
 
 
 JobAdmission: TypeAlias = Callable[[str, LogState], Awaitable[AdmittedJob]]
-"""It gets a stranger's header, in the thread that serves all calls."""
+"""A function that authenticates a CI job from the untrusted authorization header of its RPC.
+
+The function runs on the event loop that serves all RPCs, so it must not block.
+"""

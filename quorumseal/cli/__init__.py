@@ -1,5 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What all commands share: ``main`` runs one from the ``table``, and ``errors`` says how it may end.
+"""The framework of the ``quorumseal`` command-line program.
 
-``files``, ``options``, ``deadlines`` and ``http_client`` are how commands meet the world.
+``main`` looks up the requested command in ``command_table``, imports only that command's module, and parses
+the arguments into the module's typed ``Options`` class. If a command or an option is unknown,
+``suggestions`` looks for the name that the user meant. If the command raises an error, ``main`` displays the
+error and returns the corresponding exit code.
+
+The commands themselves are in the packages whose work they expose: ``quorumseal.consumer``,
+``signer_agent``, ``coordinator.operator``, and the add-ons. They share the option groups in ``options`` and
+``deadline_option``, and they interact with the user through ``prompts``.
+
+The only command in this package is ``doctor_command``, because it examines both agents and coordinators.
+``diagnostics`` defines the results that their checks return.
 """

@@ -57,13 +57,13 @@ _CORE_COMMANDS: Final = {
     "hold": Command(f"{_REQUESTS}.hold_command", "Request a temporary hold on a release"),
     "report": Command(f"{_REQUESTS}.report_command", "Submit the incident report for a break-glass release"),
 
-    "list": Command(f"{_DECISIONS}.list_command", "List releases, starting with those awaiting your approval"),
+    "list": Command(f"{_DECISIONS}.list_command", "List releases, starting with those waiting for you"),
     "review": Command(f"{_DECISIONS}.review_command", "Review a request without signing it"),
     "approve": Command(f"{_DECISIONS}.approve_command", "Review and approve a request"),
     "reject": Command(f"{_DECISIONS}.reject_command", "Reject a request, or veto a break-glass release"),
     "show": Command(f"{_RELEASES}.show_command", "Show a release's status and its missing approvals"),
     "wait": Command(f"{_RELEASES}.wait_command", "Wait for the result of a request"),
-    "fetch": Command(f"{_RELEASES}.fetch_command", "Download a release's bundle, or export a copy of the log"),
+    "fetch": Command(f"{_RELEASES}.fetch_command", "Download a release's bundle, or export the log"),
     "submit": Command(f"{_RELEASES}.submit_command", "Submit statements signed on an air-gapped computer"),
 
     "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),

@@ -8,7 +8,8 @@ from quorumseal.rules.calendar import Span, read_span
 
 
 def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
-    about += ", such as 12h, 2d or 3bd (business days)"
+    """Add ``--deadline``. The help text consists of ``about``, followed by examples of durations."""
+    about += ", such as 12h, 2d, or 3bd (business days)"
     parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 

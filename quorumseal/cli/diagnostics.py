@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``doctor`` finds in an agent's home or a coordinator's directory."""
+"""The results of the checks that ``quorumseal doctor`` runs on an agent or a coordinator."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -12,11 +12,11 @@ from quorumseal.record.severity import Severity
 
 
 class DiagnosticResult(Frozen):
-    """One thing that was tried, in words that are safe to show."""
+    """The result of one check. Any untrusted text in the fields must already be escaped."""
 
     mark: Severity
     says: str
-    """A sentence without its full stop."""
+    """The message, as a sentence without a final period."""
     next_step: str = ""
     command: str = ""
 
@@ -29,17 +29,21 @@ class DoctorChecks(Protocol):
 
 
 def fine(says: str) -> DiagnosticResult:
+    """Return the result of a check that passed."""
     return DiagnosticResult(mark=Severity.FACT, says=says)
 
 
 def warning(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+    """Return a result that needs attention, but does not make ``doctor`` fail."""
     return DiagnosticResult(mark=Severity.WARNING, says=says, next_step=next_step, command=command)
 
 
 def wrong(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+    """Return a result that makes ``doctor`` fail."""
     return DiagnosticResult(mark=Severity.CRITICAL, says=says, next_step=next_step, command=command)
 
 
 def refused(error: QuorumsealError) -> DiagnosticResult:
+    """Convert an error that a check raised into a result that makes ``doctor`` fail."""
     explained = explain_to_member(error)
     return wrong(explained.reason, explained.next_step, explained.command)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal doctor``."""
+"""The ``quorumseal doctor`` command, which diagnoses problems with an agent or a coordinator."""
 
 import os
 import sys
@@ -20,24 +20,27 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
-Try everything that an agent or a coordinator needs, and say what to do about
-each fault. Without an option it examines whichever of the two is here.
+Check everything that an agent or a coordinator needs, and explain how to fix
+each problem. Without options, doctor checks the agent and the coordinator
+that it finds in the default directories.
 
-It ends with 3 if something is wrong, so it is also the health check of a
-running coordinator. Warnings end with 0."""
+The exit code is 3 if there is a problem, so you can use this command as a
+health check for a running coordinator. Warnings alone give exit code 0."""
 
 
 class _Program(Frozen, kw_only=False):
+    """A program that ``doctor`` can check, and the information needed to find its directory."""
+
     name: str
     module: str
-    """It has ``examine(directory) -> Iterable[Diagnosis]``."""
+    """The name of the module that implements ``DoctorChecks`` for this program."""
     settings_file: str
-    variable: str
+    environment_variable: str
     default: str
 
     @property
-    def usual_directory(self) -> Path:
-        return Path(os.environ.get(self.variable) or os.path.expanduser(self.default))
+    def default_directory(self) -> Path:
+        return Path(os.environ.get(self.environment_variable) or os.path.expanduser(self.default))
 
 
 _AGENT: Final = _Program(
@@ -59,13 +62,13 @@ class Options(HomeOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    which = parser.add_mutually_exclusive_group()
-    which.add_argument("--home", metavar="DIR", help="examine the agent in this home")
-    which.add_argument("--data-dir", metavar="DIR", help="examine the coordinator in this directory")
+    target = parser.add_mutually_exclusive_group()
+    target.add_argument("--home", metavar="DIR", help="check the agent in this agent home directory")
+    target.add_argument("--data-dir", metavar="DIR", help="check the coordinator in this data directory")
 
 
 def run(options: Options) -> int:
-    examined = {program.name: _examine(program, directory) for program, directory in _find(options)}
+    examined = {program.name: _examine(program, directory) for program, directory in _find_programs(options)}
     healthy = all(result.mark is not Severity.CRITICAL for found in examined.values() for result in found)
     if options.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
@@ -75,28 +78,28 @@ def run(options: Options) -> int:
     return ExitCode.DONE if healthy else ExitCode.REFUSED
 
 
-def _find(options: Options) -> list[tuple[_Program, Path]]:
+def _find_programs(options: Options) -> list[tuple[_Program, Path]]:
     if options.home:
         return [(_AGENT, Path(options.home))]
     if options.data_dir:
         return [(_COORDINATOR, Path(options.data_dir))]
-    usual = [(program, program.usual_directory) for program in (_COORDINATOR, _AGENT)]
+    deproblems = [(program, program.default_directory) for program in (_COORDINATOR, _AGENT)]
     if found := [
         (program, directory)
-        for program, directory in usual
+        for program, directory in deproblems
         if os.path.exists(directory / program.settings_file)
     ]:
         return found
-    places = " or in ".join(shell_quote(str(directory)) for _, directory in usual)
-    next_step = "Name an agent's home with --home, or a coordinator's directory with --data-dir."
-    raise UserFacingError("usage.arguments", f"There is nothing to examine in {places}", next_step)
+    places = " or ".join(shell_quote(str(directory)) for _, directory in deproblems)
+    next_step = "Specify an agent home directory with --home, or a data directory with --data-dir."
+    raise UserFacingError("usage.arguments", f"No agent or coordinator was found in {places}", next_step)
 
 
 def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     found: list[DiagnosticResult] = []
     try:
         checks: DoctorChecks = import_module(program.module)
-        found.extend(checks.examine(directory))  # keeps what came before an error
+        found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:
         found.append(refused(failure))
     except ModuleNotFoundError as error:
@@ -106,24 +109,21 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
 
 def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
     screen = Screen(sys.stdout)
-    faults = [result for result in found if result.mark is Severity.CRITICAL]
+    problems = [result for result in found if result.mark is Severity.CRITICAL]
     warnings = [result for result in found if result.mark is Severity.WARNING]
-    if faults:
-        screen.say(Severity.CRITICAL, f"The {name} has {count_text(len(faults), 'fault')}")
+    if problems:
+        screen.say(Severity.CRITICAL, f"The {name} has {count_text(len(problems), 'problem')}.")
     elif warnings:
-        screen.say(Severity.WARNING, f"The {name} works, with {count_text(len(warnings), 'warning')}")
+        screen.say(
+            Severity.WARNING, f"The {name} is working, but has {count_text(len(warnings), 'warning')}."
+        )
     else:
-        screen.say(Severity.FACT, f"Nothing is wrong with the {name}")
-    # The first fault comes last, so that the last line is what to do next.
-    for diagnostic_result in (
-        *(result for result in found if result not in faults + warnings),
-        *warnings,
-        *reversed(faults),
-    ):
-        screen.say(diagnostic_result.mark, diagnostic_result.says, indent=GAP)
-        if diagnostic_result.command:
-            screen.command(
-                f"{GAP}{GAP}{diagnostic_result.next_step.rstrip('.:')}:", diagnostic_result.command
-            )
-        elif diagnostic_result.next_step:
-            screen.add(diagnostic_result.next_step, indent=GAP)
+        screen.say(Severity.FACT, f"No problems were found with the {name}.")
+    passed = [result for result in found if result not in problems + warnings]
+    # The first problem is printed last, so that the output ends with the step that the user should take next.
+    for result in (*passed, *warnings, *reversed(problems)):
+        screen.say(result.mark, result.says, indent=GAP)
+        if result.command:
+            screen.command(f"{GAP}{GAP}{result.next_step.rstrip('.:')}:", result.command)
+        elif result.next_step:
+            screen.add(result.next_step, indent=GAP)

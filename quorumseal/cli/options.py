@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Options that several commands take."""
+"""Command-line options and argument parsers that several commands share."""
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError
@@ -49,29 +49,31 @@ class AtOption:
 
 
 def add_at_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--at", type=_read_time, metavar="TIME", help="judge as of this time, not of now")
+    """Add ``--at``, which replaces the current time during verification."""
+    parser.add_argument(
+        "--at", type=_read_time, metavar="TIME", help="check validity at this time instead of now"
+    )
 
 
 def at_warnings(at: datetime | None) -> tuple[str, ...]:
-    """Return what a screen must say if ``--at`` was given."""
-    return () if at is None else (f"Judged as of {time_text(at)}, because of --at.",)
+    """Return a warning that the result does not apply to the current time, if ``--at`` was given."""
+    return () if at is None else (f"This result applies to {time_text(at)}, because --at was specified.",)
 
 
 def read_name(text: str) -> str:
-    """Read an argument that names a person, a role, a product or an organization."""
+    """Validate a command-line argument that names a signer, a role, a product, or an organization."""
     try:
         return check_name(text)
     except FormatError:
-        raise ArgumentTypeError(
-            f"{shell_quote(text)} is no name: use a-z, 0-9 and . _ - between them"
-        ) from None
+        allowed = "use lowercase letters and digits, optionally separated by '.', '_', or '-'"
+        raise ArgumentTypeError(f"{shell_quote(text)} is not a valid name: {allowed}") from None
 
 
 def _read_time(text: str) -> datetime:
     with suppress(ValueError, OverflowError):
         if re.fullmatch(_RFC_3339, text.upper(), re.ASCII):
             return datetime.fromisoformat(text.upper()).astimezone(UTC)
-    raise ArgumentTypeError("write a time like 2027-01-04T09:00:00Z")
+    raise ArgumentTypeError("expected a time such as 2027-01-04T09:00:00Z")
 
 
 class DiffOptions:
@@ -83,16 +85,24 @@ class DiffOptions:
 
 
 def add_diff_options(parser: ArgumentParser) -> None:
-    parser.add_argument("--diff", action="store_true", help="read the lines that changed, in a pager")
-    parser.add_argument("--html", action="store_true", help="the same, as a private file for your browser")
+    """Add ``--diff``, ``--html``, and ``--source``, which control how a diff is displayed."""
+    parser.add_argument("--diff", action="store_true", help="view the diff in a pager")
+    parser.add_argument("--html", action="store_true", help="write the diff to a private HTML file")
     parser.add_argument(
-        "--source", dest="repository", metavar="DIR|COMMIT", help="what this git repository lacks comes first"
+        "--source",
+        dest="repository",
+        metavar="DIR|COMMIT",
+        help="list content that is not in this Git repository or commit first",
     )
 
 
 def home_option(typed: Sequence[str]) -> str:
-    """Return the ``--home`` of a command line, as the next command needs it."""
-    words = [
-        part for word in typed for part in (word.split("=", 1) if word.startswith("--home=") else [word])
+    """Extract ``--home DIR`` from a command line, so that it can be appended to a suggested command.
+
+    Returns:
+        The shell-quoted option with a leading space, or an empty string if the option was not given.
+    """
+    parts = [
+        part for text in typed for part in (text.split("=", 1) if text.startswith("--home=") else [text])
     ]
-    return next((f" --home {shell_quote(home)}" for name, home in pairwise(words) if name == "--home"), "")
+    return next((f" --home {shell_quote(home)}" for name, home in pairwise(parts) if name == "--home"), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Questions to whoever sits at the terminal.  They go to standard error, so ``--json`` stays clean."""
+"""Interactive prompts. They are written to standard error so that they do not corrupt ``--json`` output."""
 
 import sys
 from argparse import ArgumentParser
@@ -20,19 +20,22 @@ class YesOption:
 
 
 def add_yes_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--yes", action="store_true", help="do not ask; it overrides no warning")
+    parser.add_argument(
+        "--yes", action="store_true", help="skip confirmation prompts (does not accept warnings)"
+    )
 
 
 def can_ask() -> bool:
+    """Return whether standard input is a terminal at which a user can answer prompts."""
     return sys.stdin is not None and sys.stdin.isatty()
 
 
 def ask(prompt: str) -> str:
-    """Return a line that was typed after the prompt appeared."""
+    """Show a prompt and return the line that the user types in response. The end of input returns ""."""
     if not can_ask():
-        next_step = "Run it at a terminal, or add --yes."
-        raise UserFacingError("usage.no_terminal", "Nothing was signed: there is nobody to ask", next_step)
-    _drop_typed_ahead()
+        reason = "Cannot prompt for confirmation because standard input is not a terminal. Nothing was signed"
+        raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
+    _discard_pending_input()
     sys.stderr.write(prompt)
     sys.stderr.flush()
     return sys.stdin.readline().strip()
@@ -79,14 +82,13 @@ def declined() -> UserFacingError:
 
 
 def read_passphrase(file: str | None, prompt: str) -> bytes:
-    """Return the first line of a file, or else what is typed unseen."""
+    """Return the first line of ``file``. If ``file`` is None, prompt for a passphrase without echoing it."""
     if file is not None:
         return read_bytes(file, _MAX_PASSPHRASE_BYTES).partition(b"\n")[0].removesuffix(b"\r")
     if not can_ask():
-        next_step = "Run it at a terminal, or name a passphrase_file in the settings."
-        raise UserFacingError(
-            "usage.no_terminal", "The key needs a passphrase, and there is nobody to ask", next_step
-        )
+        reason = "Cannot prompt for the key's passphrase because standard input is not a terminal"
+        next_step = "Run the command in a terminal, or set passphrase_file in the settings."
+        raise UserFacingError("usage.no_terminal", reason, next_step)
     from getpass import getpass
 
     with suppress(EOFError):
@@ -94,8 +96,8 @@ def read_passphrase(file: str | None, prompt: str) -> bytes:
     raise declined()
 
 
-def _drop_typed_ahead() -> None:
-    """A yes that was typed or pasted before the screen stood is no answer to it."""
+def _discard_pending_input() -> None:
+    """Discard earlier input, so that a "yes" typed before the prompt appeared cannot confirm anything."""
     with suppress(ImportError):
         import termios
 

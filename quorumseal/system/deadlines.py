@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From ``3bd`` to the instants that a request signs."""
+"""Converts a duration such as ``3bd`` (three business days) to the deadline and expiry of a request.
+
+This module is not part of ``quorumseal.rules`` because it reads the time zone database of the system.
+"""
 
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
@@ -11,11 +14,12 @@ from quorumseal.rules.calendar import Span, add_span
 from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policy_settings import PolicySettings
 
-MIN_ROOM: Final = timedelta(days=7)
-"""For each extension, and once more for a witness to come: after the expiry, none helps."""
+_MIN_MARGIN: Final = timedelta(days=7)
+"""The minimum time that a request's expiry reserves for each extension, and once more for witnesses."""
 
 
 def end_of(span: Span, start: datetime, settings: PolicySettings | Unreadable) -> datetime:
+    """Return the time at which a duration ends. Business time is counted in the policy's calendar."""
     if isinstance(span, timedelta):
         return start.astimezone(UTC) + span
     calendar = require_readable(settings).calendar
@@ -25,17 +29,26 @@ def end_of(span: Span, start: datetime, settings: PolicySettings | Unreadable) -
 def plan_times(
     span: Span | None, rule: Rule | None, settings: PolicySettings | Unreadable, *, at: datetime
 ) -> tuple[datetime, datetime]:
-    """Return the deadline and the expiry.  Only the expiry binds a dishonest coordinator, so it is near."""
+    """Return the deadline and the expiry of a new request.
+
+    A dishonest coordinator can ignore the deadline, but not the expiry. The expiry is therefore set no later
+    than is necessary to leave time for the permitted extensions and for a witness to cosign.
+
+    Args:
+        span: The time until the deadline, or None for the policy's default.
+        rule: The rule for the request. A break-glass or hold rule limits the expiry to its duration.
+        settings: The settings of the active policy.
+        at: The time at which the request is signed.
+    """
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
-    if isinstance(
-        settings, Unreadable
-    ):  # Only a hold is admitted then, and its rule limits how long it lasts.
+    # If the settings are unreadable, only a hold can be requested, and its rule limits its duration.
+    if isinstance(settings, Unreadable):
         return latest if span is None else end_of(span, at, settings), latest
     deadline = (
         min(end_of(settings.deadline, at, settings), latest) if span is None else end_of(span, at, settings)
     )
-    room = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, MIN_ROOM)
-    return deadline, min(deadline + room, latest)
+    margin = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, _MIN_MARGIN)
+    return deadline, min(deadline + margin, latest)
 
 
 def _load_zone(name: str) -> tzinfo:
@@ -46,5 +59,6 @@ def _load_zone(name: str) -> tzinfo:
     try:
         return ZoneInfo(name)
     except (LookupError, ValueError, OSError):
-        reason = f"This machine does not know the time zone {name}"
-        raise UserFacingError("usage.zone", reason, "Install tzdata, or say --deadline 3d.") from None
+        reason = f"The policy's time zone, {name}, is not in this computer's time zone database"
+        next_step = "Install tzdata, or specify a deadline in calendar time, such as --deadline 3d."
+        raise UserFacingError("usage.zone", reason, next_step) from None

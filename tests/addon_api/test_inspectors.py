@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An inspector adds findings and checks; one that fails adds an alarm, and no check."""
+"""Inspectors add findings and checks. A failed inspector adds a critical finding and passes no check."""
 
 from pathlib import Path
 

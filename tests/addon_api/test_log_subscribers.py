@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An outlet reads the log and keeps its own notes; and no add-on takes its host down."""
+"""A log subscriber can read the log and store its own data, and a failing add-on does not stop its host."""
 
 import sys
 import threading
@@ -65,7 +65,7 @@ def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
     (file := tmp_path / "coordinator.toml").write_text("[clock]\nurl = 1")
     monkeypatch.setitem(sys.modules, "quorumseal_addons.clock.service", SimpleNamespace(serve=serve))
     start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0].join()
-    assert caplog.messages[0].startswith("the add-on clock: it is off until a restart: ")
+    assert caplog.messages[0].startswith("the add-on clock: disabled until the next restart: ")
     assert "clock.url" in caplog.messages[0]
 
 

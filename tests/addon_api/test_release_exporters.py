@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an add-on publishes beside a bundle is there while the release stands, and no longer (D5)."""
+"""The files that an add-on publishes next to a bundle exist only while the release is valid (D5)."""
 
 import shutil
 import threading
@@ -25,7 +25,7 @@ from tests.harness.grpc_org import GrpcOrg
 
 
 class Site:
-    """A coordinator that publishes into a directory, and an outlet that signs."""
+    """A coordinator that publishes into a directory, and an exporter that signs releases."""
 
     def __init__(self, served: GrpcOrg, web: Path) -> None:
         self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
@@ -34,7 +34,7 @@ class Site:
         self.host.expect("signatures")
 
     def work(self) -> None:
-        """As a coordinator that has just started: all that it knows is in the database."""
+        """Run a new exporter, which has only the state in the database, as it would after a restart."""
         ReleaseExporter(
             self.host,
             "signatures",
@@ -89,7 +89,7 @@ def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_co
     assert published.beside == (("signatures/linux/SUMS.sig", b"first"),)
 
     site.revoke("1.0", first)
-    assert site.host.published(first.digest).beside == ()  # even before the outlet has looked
+    assert site.host.published(first.digest).beside == ()  # The exporter has not run yet.
     site.work()
     assert site.directories() == {"widget@2.0.signatures"}
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]

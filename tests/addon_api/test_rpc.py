@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An add-on's service hears who calls, and a call that waits costs its caller no turn."""
+"""An add-on's service learns who sent an RPC, and a waiting RPC does not block the caller's other RPCs."""
 
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -44,5 +44,5 @@ def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_s
         waiting = threads.submit(transport.call_add_on, "wait", b"", wait_seconds=60)
         eventually(lambda: answers[2:])
         served.api.close()
-        assert error_of(waiting.result).code == "coordinator.unreachable"  # at this address, and at once
+        assert error_of(waiting.result).code == "coordinator.unreachable"  # It fails immediately.
         assert answers[2].cancelled()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Words, help, and how a process ends."""
+"""Argument parsing, help, suggestions, and exit codes."""
 
 import os
 import pty
@@ -12,7 +12,7 @@ from typing import IO
 import pytest
 
 from quorumseal.addon_registry import Command
-from quorumseal.cli.command_table import COMMANDS
+from quorumseal.cli.command_table import COMMANDS, GROUPS, HELP_SECTIONS
 from quorumseal.cli.main import main
 from tests.harness.consumer_dir import ConsumerDir, run
 
@@ -30,18 +30,18 @@ def start(
 @pytest.mark.parametrize(
     ("line", "exit_code", "says"),
     [
-        ("", 2, "keep a trust file up to date"),
-        ("--help", 0, "keep a trust file up to date"),
+        ("", 2, "Update a trust file"),
+        ("--help", 0, "Update a trust file"),
         ("--version", 0, "quorumseal 1."),
-        ("verfy", 2, "Did you mean quorumseal verify?"),
-        ("trust", 2, "usage: quorumseal trust COMMAND"),
-        ("trust updte", 2, "Did you mean quorumseal trust update?"),
-        ("\x1b[2J", 2, r"no command $'\x1b[2J'"),
+        ("verfy", 2, 'Did you mean "quorumseal verify"?'),
+        ("trust", 2, "Usage: quorumseal trust COMMAND"),
+        ("trust updte", 2, 'Did you mean "quorumseal trust update"?'),
+        ("\x1b[2J", 2, r"Unknown command: $'\x1b[2J'"),
         ("verify --help", 0, "7 cannot tell now"),
         ("verify x", 2, "add --trust"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
-        ("verify x --trust t --trust=u", 2, "--trust is given twice"),
         ("release-key create --product a --product b", 2, "No trust file was specified"),
+        ("verify x --trust t --trust=u", 2, "--trust was specified more than once"),
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )
@@ -56,6 +56,56 @@ def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path
     assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
     error = run(tmp_path, *name.split(), "--json", "--nonsense").json
     assert (error[COMMANDS[name].success_field], error["code"]) == (False, "usage.arguments")
+
+
+@pytest.mark.parametrize(
+    ("line", "suggestion"),
+    [
+        ("start widget@1.0", '"quorumseal request"'),
+        ("status", '"quorumseal show"'),
+        ("lsit", '"quorumseal list"'),
+        ("polcy show", '"quorumseal policy"'),
+        ("init", '"quorumseal coordinator init"'),
+        ("audit ask", '"quorumseal audit query"'),
+        ("release-key hand-on", '"quorumseal release-key reshare"'),
+        ("verify x --allow-drill", "--allow-demo"),
+        ("verify x --trsut=t", "--trust"),
+        ("reject widget@1.0 --why Broken", "--reason"),
+        ("approve widget@1.0 --despite script", "--accept-warnings"),
+        ("coordinator run --folder x", "--data-dir"),
+        ("join --passphrase x", "--passphrase-file"),
+    ],
+)
+def test_an_unknown_name_is_an_error_that_suggests_the_right_one(
+    tmp_path: Path, line: str, suggestion: str
+) -> None:
+    ran = run(tmp_path, *line.split())
+    assert ran.exit == 2
+    assert f"Did you mean {suggestion}?" in ran.text
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("remove", "disapprove", "unhold", "sign", "release", "key unblock", "coordinator start"),
+        *("coordinator restart", "verify x --why y", "verify x --online", "verify x --allow"),
+        *("key rotate --passphrase", "join --wait", "request --approve", "approve --no-download"),
+    ],
+)
+def test_nothing_is_suggested_that_would_do_something_else(tmp_path: Path, line: str) -> None:
+    ran = run(tmp_path, *line.split())
+    assert (ran.exit, "Did you mean" in ran.text) == (2, False)
+
+
+def test_help_lists_every_command_once_under_its_heading(tmp_path: Path) -> None:
+    sections = [paragraph.splitlines() for paragraph in run(tmp_path, "--help").out.split("\n\n")[2:-1]]
+    listed = {heading: tuple(row.split()[0] for row in rows) for heading, *rows in sections}
+    assert listed == {**HELP_SECTIONS, "Integrate": ("release-key", "approval-page", "export")}
+
+
+@pytest.mark.parametrize("group", ["", *GROUPS])
+def test_every_list_of_commands_fits_a_terminal(tmp_path: Path, group: str) -> None:
+    assert max(map(len, run(tmp_path, *group.split(), "--help").out.splitlines())) < 80
 
 
 def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:
@@ -84,14 +134,14 @@ def test_a_command_names_the_add_on_that_it_lacks(
 ) -> None:
     monkeypatch.setitem(COMMANDS, "sketch", Command("quorumseal_addons.drawings.sketch_command", "draw"))
     assert main(["sketch"]) == 2
-    assert "needs the add-on drawings" in capsys.readouterr().err
+    assert "requires the drawings add-on" in capsys.readouterr().err
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for want of /dev/full")
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="simulating a full disk requires /dev/full")
 def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
-        said = process.communicate()[1].decode()
-    assert (said, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
+        message = process.communicate()[1].decode()
+    assert (message, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
 def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
@@ -101,10 +151,10 @@ def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Path) -> None:
-    downloads, (terminal, its_end), shown = ConsumerDir(tmp_path), pty.openpty(), b""
+    downloads, (terminal, program_end), shown = ConsumerDir(tmp_path), pty.openpty(), b""
     os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
-    with start(downloads, its_end, its_end, TERM="xterm", NO_COLOR="1") as process:
-        os.close(its_end)
+    with start(downloads, program_end, program_end, TERM="xterm", NO_COLOR="1") as process:
+        os.close(program_end)
         while b"of 50.0 GB" not in shown:
             shown += os.read(terminal, 999)
         process.send_signal(signal.SIGINT)

@@ -76,4 +76,4 @@ def test_a_strangers_module_of_the_same_name_is_named_and_never_run(file: str, t
     words = [sys.executable, "-m", "quorumseal", "coordinator", "init", "acme"]
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     ended = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert (ended.returncode, "Rename it" in ended.stderr) == (2, True)
+    assert (ended.returncode, "Rename that module" in ended.stderr) == (2, True)

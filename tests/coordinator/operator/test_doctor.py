@@ -101,4 +101,4 @@ def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_sign
 
 
 def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
-    assert f"nothing to examine in {DIRECTORY} or in" in type_in("doctor", ends=2).text
+    assert f"No agent or coordinator was found in {DIRECTORY} or " in type_in("doctor", ends=2).text

@@ -57,7 +57,7 @@ def test_only_its_owner_can_read_the_directory() -> None:
     ("line", "says"),
     [
         ("coordinator init acme --product widget", "both --product and --signer"),
-        (f"coordinator init ACME {THREE}", "ACME is no name"),
+        (f"coordinator init ACME {THREE}", "ACME is not a valid name"),
         (f"{INIT} --signer dan", "such as alice=engineering"),
         ("coordinator init acme --product widget --signer alice=engineering", "[policy."),
         (f"{INIT} --policy policy.toml", "or --policy alone"),
