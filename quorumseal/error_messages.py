@@ -309,7 +309,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("caller.clock", "Your clock differs too much from the coordinator's, which shows {at}", *_CLOCK),
     ("caller.clock", "Your clock differs too much from the coordinator's", *_CLOCK),
     ("caller.not_allowed", "An invitation can be used only to join", "To finish joining, run:", "join"),
-    # This message shows no facts, because a malicious coordinator could use them to advertise its own package.
+    # This message shows no facts, because a malicious coordinator could use them to name its own package.
     ("caller.version", "The coordinator no longer supports this version of Quorumseal",
      "Install the latest version from the same source as this one: pipx install --force '.[agent]'"),
     ("caller.token", "The authentication token is malformed", *_UPGRADE),

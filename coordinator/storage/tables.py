@@ -85,7 +85,6 @@ _NAMES: Final = {
     "sqlite": "SELECT name FROM sqlite_master",
     "postgresql": "SELECT relname FROM pg_class WHERE pg_table_is_visible(oid)",
 }
-_TABLE_OF_FORMAT_0: Final = "log_head"
 
 
 class OlderDatabaseError(UserFacingError):
@@ -110,12 +109,6 @@ def find_organization(connection: Connection, expected: str | None) -> str | Non
             other than ``expected``.
     """
     names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
-    if _TABLE_OF_FORMAT_0 in names:
-        raise UserFacingError(
-            "coordinator.database_format",
-            "this database uses format 0, which this version of Quorumseal cannot read",
-            "Specify an empty database, and create the organization again.",
-        )
     required = {*metadata.tables}
     if connection.dialect.name == "postgresql":  # Restoring a dump creates the primary keys last.
         required |= {f"{name}_key" for name in metadata.tables}

@@ -81,5 +81,5 @@ def test_the_cause_chooses_the_words() -> None:
     def said(cause: str) -> str:
         return str(explain_to_member(QuorumsealError("coordinator.unreachable", address="a:1", cause=cause)))
 
-    assert said("closed") == "No coordinator answers at a:1"
+    assert said("closed") == "No coordinator is responding at a:1"
     assert said("broken") == "The coordinator at a:1 cannot be reached"

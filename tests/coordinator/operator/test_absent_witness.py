@@ -33,7 +33,7 @@ def restore_while_carol_is_away(team: ProcessOrg) -> None:
     for name in ("alice", "bob"):
         team.run(name, "list")
     refused = team.run("alice", f"request widget@1.2 {team.build('1.2')} --yes", ends=None)
-    assert "waits for its witnesses" in refused.text
+    assert "is waiting for its witnesses" in refused.text
 
 
 def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss_return(

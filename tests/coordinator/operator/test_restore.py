@@ -60,7 +60,6 @@ def take_another_key(_: InMemoryOrg) -> None:
         (go_on_without_the_database, "log.rewound", "restore FILE"),
         (lambda _: DATABASE.unlink(), "coordinator.no_database", "restore FILE"),
         (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
-        (lambda _: execute("CREATE TABLE log_head (size)"), "coordinator.database_format", ""),
         (lambda _: take_database_of("other"), "coordinator.other_organization", ""),
         (lambda _: (DIRECTORY / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
         (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),

@@ -127,7 +127,7 @@ def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> No
 @pytest.mark.parametrize(
     ("harm", "code"),
     [
-        ("CREATE TABLE log_head (size INTEGER)", "coordinator.database_format"),
+        ("DROP TABLE identity", "coordinator.incomplete"),
         ("UPDATE identity SET version = 99", "coordinator.database_format"),
         ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organization"),
         ("DROP TABLE labels", "coordinator.incomplete"),

@@ -48,7 +48,7 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
     ("files", "code"),
     [
         ({}, "usage.home"),
-        ({"agent.toml": SHORTEST, "state/journal.sqlite": ""}, "home.format"),
+        ({"agent.toml": SHORTEST + "format = 0"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "[rebuild]\ncommand = ['make']"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "color = 1"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "9" * 5000}, "usage.settings"),

@@ -36,7 +36,7 @@ def test_a_command_that_grants_something_asks_for_an_upgrade(people: CliOrg, who
     people.force()
     answer = people.refused(who, f"{command} --yes")
     assert (answer.code, people.link.proposals) == ("policy.unreadable", [])
-    assert "Upgrade Quorumseal on this machine" in answer.text
+    assert "Upgrade Quorumseal on this computer" in answer.text
 
 
 def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
@@ -101,4 +101,4 @@ def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:
     doctor = f"doctor --home {people.laptops.home('rita').directory}"
     people.run("rita", doctor)
     people.org.change_by_newer_version()
-    assert "Upgrade Quorumseal on this machine" in people.run("rita", doctor, ends=3).text
+    assert "Upgrade Quorumseal on this computer" in people.run("rita", doctor, ends=3).text
