@@ -104,7 +104,7 @@ def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(
             )
         else:
             assert (
-                "despite 2 warnings"
+                "accepting 2 warnings"
                 in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
             )
 

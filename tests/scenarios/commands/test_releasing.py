@@ -59,7 +59,7 @@ def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_los
     assert [name for seat in second["seats"] for name in seat["awaits"]] == ["bob"]
 
     acme.run("alice", "cancel widget@1.1 --yes")
-    assert "cancelled" in acme.run("bob", "approve widget@1.1 --yes", ends=3).text
+    assert "was canceled" in acme.run("bob", "approve widget@1.1 --yes", ends=3).text
     listed = acme.run("carol", "list --json").json["releases"]
     assert {record["version"]: record["verdict"]["state"] for record in listed} == {
         "1.0": "rejected",
