@@ -12,7 +12,8 @@ import re
 from typing import Final
 
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
-from quorumseal.governance.errors import PolicyError
+from quorumseal.governance.facts import PolicyError
+from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.terminal.error_screen import fact_text, fill_row
 
 _SHOW: Final = ("To see its status, run:", "show {release}")
@@ -374,8 +375,7 @@ def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingErr
     if isinstance(error, UserFacingError):
         return error
     if isinstance(error, PolicyError):
-        command = error.command and f"quorumseal {error.command}{option}"
-        return UserFacingError(error.code, error.reason, error.next_step, command=command)
+        return explain_policy_error(error, option)
     code, facts = error.code, error.facts
     texts = _DEFAULT_FACTS | {name: _number_or_text(name, fact) for name, fact in facts.items()}
     with_cause = f"{code} {facts.get('cause')}"

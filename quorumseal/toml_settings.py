@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The TOML parser and the error wording that all settings files share.
+"""The TOML parser that all settings files share.
 
 ``coordinator.toml``, ``agent.toml``, and ``policy.toml`` are all parsed by ``parse_toml`` and then read with
 a ``FieldReader``, which rejects unknown keys so that a misspelled setting is never ignored. This module does
 no input or output. ``quorumseal.system.settings`` loads the files of the coordinator and the agent.
 """
 
-import re
 import tomllib
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, time
@@ -14,7 +13,6 @@ from typing import cast
 
 from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.document import JsonValue
-from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 
 def parse_toml(text: str, *, allow_dates: bool = False) -> dict[str, JsonValue]:
@@ -51,13 +49,3 @@ def parse_toml(text: str, *, allow_dates: bool = False) -> dict[str, JsonValue]:
         return {name: convert(value, name) for name, value in tomllib.loads(text).items()}
     except (ValueError, RecursionError) as error:
         raise FormatError(f"it is not TOML: {error}") from None
-
-
-def describe_settings_error(file_name: str, error: FormatError) -> str:
-    """Return a sentence that names the settings file and the invalid key, escaped for a terminal.
-
-    A path such as ``document.rule[0].quorum`` is shown as ``rule 1, quorum``.
-    """
-    detail = re.sub(r"^document(\.|(?=\[))", "", str(error.facts["detail"]))
-    detail = re.sub(r"^rule\[(\d+)\]\.?", lambda match: f"rule {int(match[1]) + 1}, ", detail)
-    return f"{shell_quote(file_name)} has an error: {visible(detail)}"

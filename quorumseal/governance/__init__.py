@@ -1,9 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A policy as people write and read it.  Nothing here reads a clock, a key or the network.
+"""Drafts, checks, and compares policies, which define who may request and approve what.
 
-A ``plan`` is what ``policy.toml`` says: ``policy_file`` reads it, ``commented_file`` writes it, ``defaults``
-suggests one, and ``workability`` refuses one by which nobody could work.  ``drafts`` adds keys and past:
-``founding`` for the coordinator, ``changes`` for the root, from the ``memory`` of a signer's own replica.
-Nobody signs what has not passed ``checks``.  People then read its ``description``, or a ``review`` with the
-``differences``; both come with ``advice``.
+An organization is governed by two signed documents. The root of trust (``Root``) lists the policy
+administrators. The policy (``Policy``), which the administrators sign, lists the signers, their keys, and the
+approval rules. A proposal is a new policy, and possibly a new root of trust, that is awaiting signatures.
+
+A proposal passes through this package in four steps:
+
+1. People edit ``policy.toml``, which ``policy_file_reader`` parses into a ``PolicyConfig``. ``defaults``
+   suggests the first configuration, and ``satisfiability`` rejects configurations that could not work.
+2. ``drafts`` combines the configuration with public keys and the policy history to form a proposal.
+   ``bootstrap`` does this for the coordinator, and ``changes`` does it for an administrator.
+3. ``proposal_checks`` validates the proposal on each signer's own computer. It relies on a ``PolicyContext``,
+   which is built from that signer's verified copy of the log, and never on the coordinator's claims.
+4. ``review`` collects what the signer needs to know before signing: the ``policy_diff``, the consequences of
+   the change, and any new ``policy_warnings``.
+
+The results are facts (``PolicyChange``, ``PolicyNotice``, and ``PolicyError``), which
+``quorumseal.policy_text`` turns into sentences. This package does not read the clock, use private keys, or
+access the network.
 """

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Evidence that a commit existed before a theft, which decides ``good_until`` for the stolen keys.
+"""Determines which commit entries provably existed before a key was stolen.
 
-Dates in entries and statements are no evidence. A thief and a coordinator can backdate a commit so that it
-survives the revocation, and any member can date a statement in the future so that good releases do not.
-Only two facts count:
+A commit entry records that a request reached its quorum. When a stolen key is revoked, its signatures remain
+valid up to the last commit entry that predates the theft (the revoked key's ``good_until`` field).
 
-1. The signer's own replica stored the commit before the theft, by the signer's own clock.
-2. A threshold of witnesses cosigned the commit before the theft, not counting revoked keys.
+The dates in log entries and statements cannot be trusted for this. A thief who works with the coordinator can
+backdate a release so that it survives the revocation, and any signer can date a statement in the future so
+that legitimate releases are invalidated. Only two kinds of evidence are accepted, and either is sufficient:
 
-The first fact alone is not enough, because a signer who was offline or has a new laptop would invalidate
-good releases.
+1. The signer's own replica stored the commit entry before the theft, according to the signer's own clock.
+2. A threshold of witnesses cosigned the commit entry before the theft, not counting revoked keys.
+
+Without the second kind, a signer who was offline or has a new laptop would invalidate legitimate releases.
 """
 
 from collections.abc import Callable, Set
@@ -22,13 +24,13 @@ from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policies import all_policies, find_first_position
 
 StoredBefore: TypeAlias = Callable[[datetime], int]
-"""Returns how many entries the signer's own replica had stored before an instant."""
+"""A function that returns how many entries the signer's own replica had stored before a given time."""
 _COSIGNATURE_PRECISION: Final = timedelta(seconds=1)
 """A cosignature's time is rounded down to a whole second."""
 
 
 class CommitTimes:
-    """Answers which commits provably existed before an instant. It verifies each cosignature at most once."""
+    """Finds the commit entries that existed before a given time, and caches the verified cosignatures."""
 
     def __init__(self, history: LogHistory, stored_before: StoredBefore) -> None:
         self._history, self._stored_before = history, stored_before
@@ -36,16 +38,14 @@ class CommitTimes:
         self._opened: dict[int, tuple[VerifiedCosignature, int]] = {}
 
     def commits_before(self, instant: datetime, distrusted: Set[str]) -> set[str]:
-        """Return the digests of the commits that existed before an instant.
+        """Return the digests of the commit entries that provably existed before ``instant``.
 
-        Evidence for one commit also covers all earlier ones, so the search goes backward and stops at the
-        first commit that has any. Cosignatures by the keys in ``distrusted`` are ignored.
+        Evidence for one commit entry also covers all earlier entries, so the search goes backward and stops
+        at the first commit entry that has evidence. Cosignatures by the keys in ``distrusted`` are ignored.
         """
         stored = self._stored_before(instant)
-        commits, notes = (
-            [*self._history.find(index_keys.COMMITS)],
-            [*self._history.find(index_keys.COSIGNATURES)],
-        )
+        commits = [*self._history.find(index_keys.COMMITS)]
+        notes = [*self._history.find(index_keys.COSIGNATURES)]
         seen_by: dict[str, int] = {}  # For each witness, how many entries it had seen before the instant.
         while commits and commits[-1].position >= stored:
             commit = commits[-1]
@@ -63,7 +63,7 @@ class CommitTimes:
         return {commit.entry.digest for commit in commits}
 
     def _open(self, note: StoredEntry) -> tuple[VerifiedCosignature, int]:
-        """Return a verified cosignature, and how many entries of all logs it covers."""
+        """Return a verified cosignature and the number of entries it covers, including earlier logs."""
         if note.position not in self._opened:
             log = self._logs[note.entry.policy]
             cosignature = open_sighting(note.entry, log)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rules that a team gets until it writes its own."""
+"""Suggests a default policy for a new organization, based on its people and their roles."""
 
 from collections.abc import Mapping, Sequence, Set
 from datetime import timedelta
@@ -13,14 +13,16 @@ from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats
 from quorumseal.kernel.signers import Signer
 from quorumseal.rules.policy_settings import PolicySettings
 
-TEMPORARY_TIME: Final = timedelta(days=3)
+DEFAULT_TEMPORARY_DURATION: Final = timedelta(days=3)
+"""The default duration of a break-glass release or a hold."""
 MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
 _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset()),)
 
 
-def suggest_plan(
+def suggest_policy_config(
     organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool
 ) -> PolicyConfig:
+    """Return a configuration with default rules, in which every person is a policy administrator."""
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
     rules = _suggest_rules(frozenset(products), people)
     return PolicyConfig(
@@ -36,7 +38,12 @@ def suggest_plan(
 
 
 def suggest_root_threshold(members: Mapping[str, Set[str]], rules: Sequence[Rule]) -> int:
-    """As many as the largest rule needs, and more than any role has; but all but one at most."""
+    """Return the default number of administrators who must sign a policy change.
+
+    The threshold matches the largest rule, so that changing a rule is no easier than satisfying it. In a
+    large team, it also exceeds the size of every role. It is then capped to allow for one unavailable
+    administrator, but is never less than two.
+    """
     wanted = max((count_seats(rule.quorum) for rule in rules), default=0)
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
         wanted = max(wanted, 1 + max(map(len, members_by_role(members).values()), default=0))
@@ -44,13 +51,14 @@ def suggest_root_threshold(members: Mapping[str, Set[str]], rules: Sequence[Rule
 
 
 def members_by_role(roles_of: Mapping[str, Set[str]]) -> dict[str, list[str]]:
-    roles = sorted({role for each in roles_of.values() for role in each} - {EVERYONE})
-    return {role: sorted(name for name, held in roles_of.items() if role in held) for role in roles}
+    """Return the names of the members of each role, except for the implicit role ``everyone``."""
+    roles = sorted({role for roles in roles_of.values() for role in roles} - {EVERYONE})
+    return {role: sorted(name for name, roles in roles_of.items() if role in roles) for role in roles}
 
 
 def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]]) -> tuple[Rule, ...]:
     quorum = _suggest_quorum(people)
-    plain = Rule(
+    base = Rule(
         action=Action.REVOKE,
         products=products,
         requesters=frozenset({EVERYONE}),
@@ -60,19 +68,20 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         waivable=frozenset(),
     )
     signers = [
-        Signer(name=name, machine=False, roles=held | {EVERYONE}, keys=()) for name, held in people.items()
+        Signer(name=name, machine=False, roles=roles | {EVERYONE}, keys=()) for name, roles in people.items()
     ]
     release = replace(
-        plain,
+        base,
         action=Action.RELEASE,
-        requester_counts=bool(indispensable(plain, signers)),  # or they could never ask
+        # A person whose approval is always required could otherwise never request a release.
+        requester_counts=bool(indispensable(base, signers)),
         veto=frozenset(requirement.role for requirement in quorum),
     )
     is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM
-    temporary = replace(plain, quorum=_ANY_TWO, lasts=TEMPORARY_TIME)
+    temporary = replace(base, quorum=_ANY_TWO, lasts=DEFAULT_TEMPORARY_DURATION)
     return (
         release,
-        plain if is_large else replace(plain, quorum=_ANY_TWO),
+        base if is_large else replace(base, quorum=_ANY_TWO),
         replace(
             temporary,
             action=Action.BREAK_GLASS,
@@ -84,10 +93,10 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
 
 
 def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
-    """One of each role, as far as there are distinct people for them; and two people at least."""
-    each_role = [
+    """Require one approval from each role that a different person can fill, or otherwise any two people."""
+    per_role = [
         RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)
     ]
-    seated = set(fill_seats(each_role, people).values())
-    quorum = tuple(requirement for requirement in each_role if requirement.role in seated)
+    filled = set(fill_seats(per_role, people).values())
+    quorum = tuple(requirement for requirement in per_role if requirement.role in filled)
     return quorum if len(quorum) > 1 else _ANY_TWO

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who could fill a rule, if all who are there approve."""
+"""Determines who can request and approve under a rule, and whether its quorum can be reached.
+
+These functions examine a policy, not a particular request. They assume that every signer is willing to
+approve. A person who has several roles provides only one of the required approvals.
+"""
 
 from collections.abc import Iterable
 
@@ -8,20 +12,24 @@ from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
 
 
-def can_be_filled(rule: Rule, signers: Iterable[Signer]) -> bool:
-    roles_of = {signer.name: signer.roles for signer in signers if has_seat(signer, rule)}
+def can_reach_quorum(rule: Rule, signers: Iterable[Signer]) -> bool:
+    """Return whether the signers can provide all the approvals that a rule requires."""
+    roles_of = {signer.name: signer.roles for signer in signers if can_approve(signer, rule)}
     return len(fill_seats(rule.quorum, roles_of)) == count_seats(rule.quorum)
 
 
-def has_seat(signer: Signer, rule: Rule) -> bool:
-    """C4, for machines."""
+def can_approve(signer: Signer, rule: Rule) -> bool:
+    """Return whether a signer's approval can count toward a rule's quorum.
+
+    A machine signer cannot approve a break-glass release, a hold, or an action that it may request (C4).
+    """
     if signer.machine and (rule.action.is_temporary or signer.roles & rule.requesters):
         return False
     return any(requirement.role in signer.roles for requirement in rule.quorum)
 
 
 def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
-    """Return the people who may ask; where a machine may, it can name anybody."""
+    """Return the people who can be a requester. A machine signer can make a request on anyone's behalf."""
     listed = list(signers)
     by_machine = any(signer.machine and signer.roles & rule.requesters for signer in listed)
     return [
@@ -31,29 +39,32 @@ def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     ]
 
 
-def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
-    """Return those who may ask, and without whom the seats cannot be filled.  With them, they can."""
+def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+    """Return the people whose requests could never pass, because their own approval would be needed."""
     listed = list(signers)
-    asking = requesters_of(rule, listed)
-    return [] if rule.requester_counts else [each for each in indispensable(rule, listed) if each in asking]
+    requesters = requesters_of(rule, listed)
+    return (
+        [] if rule.requester_counts else [name for name in indispensable(rule, listed) if name in requesters]
+    )
 
 
 def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
-    """Return those without whom the seats cannot be filled.  They sit in every seating, so one is enough."""
-    roles_of = {signer.name: signer.roles for signer in signers if has_seat(signer, rule)}
-    seated = fill_seats(rule.quorum, roles_of)
-    if len(seated) < count_seats(rule.quorum):
-        return sorted(seated)
-    # A seat can be taken over by somebody who is free, or by somebody whose own seat can.
-    spare = set[str]()
+    """Return the signers without whom a rule's quorum cannot be reached.
+
+    Such signers appear in every assignment of signers to roles, so examining one assignment is sufficient.
+    """
+    roles_of = {signer.name: signer.roles for signer in signers if can_approve(signer, rule)}
+    assigned = fill_seats(rule.quorum, roles_of)
+    if len(assigned) < count_seats(rule.quorum):
+        return sorted(assigned)
+    # A role has a substitute if one of its members is unassigned, or is assigned to a role with a substitute.
+    covered = set[str]()
     for _ in rule.quorum:
-        able = [roles for name, roles in roles_of.items() if name not in seated or seated[name] in spare]
-        spare = {
-            requirement.role
-            for requirement in rule.quorum
-            if any(requirement.role in roles for roles in able)
-        }
-    return sorted(name for name, role in seated.items() if role not in spare)
+        free = [
+            roles for name, roles in roles_of.items() if name not in assigned or assigned[name] in covered
+        ]
+        covered = {required.role for required in rule.quorum if any(required.role in roles for roles in free)}
+    return sorted(name for name, role in assigned.items() if role not in covered)
 
 
 def rules_for(action: Action, rules: Iterable[Rule]) -> list[Rule]:

@@ -1,20 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release key in shares, as the root sees it: who holds it, who made it, and who could misuse it."""
+"""Checks the part of a policy that lists the key share holders of a threshold release key.
+
+A threshold key is split into shares that are held by several agents, so that no single computer has the whole
+key. Tools such as GPG accept its signature as proof of a full quorum. The checks here prevent a proposer from
+passing off a key that they fully control as a threshold key, and prevent a single group, such as one role,
+from holding enough shares to sign.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 
 from quorumseal.errors import BadSignatureError
 from quorumseal.governance.eligible_approvers import rules_for
-from quorumseal.governance.errors import mistake, unsafe
+from quorumseal.governance.facts import PolicyNotice, invalid, notice, unsafe
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
-from quorumseal.policy_text.formatting import all_of
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.policy_settings import (
     AgentKey,
-    KeyShareHolders,
     agent_keys_of,
     has_readable_settings,
     require_settings,
@@ -24,109 +28,112 @@ from quorumseal.rules.policy_settings import (
 def confirmation_text(
     organisation: str, key: str, needed: int, agents: Iterable[AgentKey], dealings: str
 ) -> bytes:
-    """Return what the agent of each holder signs once it has found its share of a new key right."""
-    said = canonical_json([organisation, key, needed, [agent.to_json() for agent in agents], dealings])
-    return b"quorumseal shared key\n" + said
+    """Return the message that each holder's agent signs after it has verified its share of a new key."""
+    body = canonical_json([organisation, key, needed, [agent.to_json() for agent in agents], dealings])
+    return b"quorumseal shared key\n" + body
 
 
 def agents_of(names: Iterable[str], policy: Policy) -> tuple[AgentKey, ...]:
-    """Return the agents of those signers who have one, by name."""
+    """Return the agent keys of the named signers, sorted by name. Signers without an agent are skipped."""
     agents = {key.name: key for key in agent_keys_of(policy)}
     return tuple(agents[name] for name in sorted(agents.keys() & names))
 
 
-def holders_text(holders: KeyShareHolders | None) -> str:
-    if holders is None:
-        return "no key is shared"
-    text = f"{holders.needed} of the agents of {all_of(holders.names) or 'nobody'} sign with the shared key"
-    if holders.one_administrator:
-        text += f"; one person administers the machines of {all_of(holders.one_administrator)}"
-    return text
+def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
+    """Check the key share holders of a proposed policy.
 
-
-def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
-    """Refuse a key that its proposer could have whole, and holders who could sign for others."""
-    was, holders = require_settings(present).holders, require_settings(policy).holders
+    Raises:
+        PolicyError: One group of holders could sign alone, or the key is new and the agents of the holders
+            have not all confirmed that they generated it together.
+    """
+    was, holders = require_settings(current).holders, require_settings(policy).holders
     if holders is None:
         return
     check_needed(holders.names, holders.needed, policy)
     if was is None or (was.key, was.making) != (holders.key, holders.making):
-        agents = agents_of(holders.names, present)
-        said = confirmation_text(organisation, holders.key, holders.needed, agents, holders.making.dealings)
+        agents = agents_of(holders.names, current)
+        message = confirmation_text(
+            organisation, holders.key, holders.needed, agents, holders.making.dealings
+        )
         if not (
             agents == agents_of(holders.names, policy)
             and holders.needed <= len(agents) == len(holders.names) == len(holders.making.confirmations)
             and all(
-                _has_signed(*each, said) for each in zip(agents, holders.making.confirmations, strict=True)
+                _has_signed(agent, signature, message)
+                for agent, signature in zip(agents, holders.making.confirmations, strict=True)
             )
         ):
-            reason = "One person could have this whole release key: its holders' agents did not make it"
-            raise unsafe(reason, "Do not sign it, and ask who proposed it.")
+            raise unsafe("threshold_key_unconfirmed")
 
 
 def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
-    """The key stands for a whole quorum.  So no role of several is enough, nor are those who use a page."""
+    """Check that no single group among the named holders has the ``needed`` number of shares.
+
+    The key's signature represents a whole quorum. If a release requires several roles, the holders in one
+    role must therefore not be enough to sign. The same applies to the holders who have passkeys, since they
+    all rely on the same approval page.
+    """
     if machines := names & require_settings(policy).job_machines:
-        raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
+        raise invalid("ci_machine_holds_share", machine=min(machines))
     holders = [signer for signer in policy.signers if signer.name in names]
     releases = rules_for(Action.RELEASE, policy.rules)
     roles = {requirement.role for rule in releases if len(rule.quorum) > 1 for requirement in rule.quorum}
-    groups = {
-        f"in {role}": [role in signer.roles for signer in holders] for role in sorted(roles - {EVERYONE})
-    }
-    groups["with passkeys"] = [any(key.is_passkey for key in signer.keys) for signer in holders]
-    for group, members in groups.items():
-        if (count := sum(members)) >= needed:
-            reason = f"The {count} holders {group} could sign with the release key without anybody else"
-            raise mistake(reason, f"Name other holders, or have {count + 1} of them needed.")
+    for role in sorted(roles - {EVERYONE}):
+        if (count := sum(role in signer.roles for signer in holders)) >= needed:
+            raise invalid("one_role_holds_key", role=role, count=count, minimum=count + 1)
+    if (count := sum(any(key.is_passkey for key in signer.keys) for signer in holders)) >= needed:
+        raise invalid("passkey_users_hold_key", count=count, minimum=count + 1)
 
 
-def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
-    """Yield what is wrong with the holders of the next policy, if they change."""
-    present = earlier[-1]
-    was, holders = require_settings(present).holders, require_settings(policy).holders
-    if holders is None or (was == holders and not find_new_agents(present, policy)):
+def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[PolicyNotice]:
+    """Yield warnings about the key share holders of a proposed policy, if they or their agents change.
+
+    ``earlier`` contains all adopted policies in order, ending with the current policy.
+    """
+    current = earlier[-1]
+    was, holders = require_settings(current).holders, require_settings(policy).holders
+    if holders is None or (was == holders and not find_new_agents(current, policy)):
         return
     if len(holders.one_administrator) >= holders.needed:
-        yield f"Who administers the machines of {all_of(holders.one_administrator)} could sign alone"
-    seats = max((count_seats(rule.quorum) for rule in rules_for(Action.RELEASE, policy.rules)), default=0)
-    if holders.needed < seats:
-        yield f"{holders.needed} holders could sign what takes {seats} people to approve"
+        yield notice("one_person_controls_shares", names=holders.one_administrator)
+    approvals = max((count_seats(rule.quorum) for rule in rules_for(Action.RELEASE, policy.rules)), default=0)
+    if holders.needed < approvals:
+        yield notice("low_share_threshold", threshold=holders.needed, approvals=approvals)
     if was is None or was.key != holders.key:
         return
     if not all(map(has_readable_settings, earlier)):
-        yield "This version cannot read an earlier policy, so more people may have old shares than it knows"
-    departed, least = find_old_shares([*earlier, policy], holders.key)
-    staying = {*agents_of(was.names, present)} & {*agent_keys_of(policy)}
+        yield notice("earlier_holders_unknown")
+    departed, lowest_threshold = find_old_shares([*earlier, policy], holders.key)
+    staying = {*agents_of(was.names, current)} & {*agent_keys_of(policy)}
     if len(staying) < was.needed or len(holders.names) < holders.needed:
-        yield "Too few agents with a share would stay, so the release key signs nothing any more"
-    elif len(departed) >= least:
-        yield f"{all_of(departed)} left with shares, and could sign together: make a new release key"
-    elif least < holders.needed:
-        yield f"{least} holders can still sign with their old shares: make a new release key"
+        yield notice("too_few_shares_remain")
+    elif len(departed) >= lowest_threshold:
+        yield notice("former_holders_can_sign", names=departed)
+    elif lowest_threshold < holders.needed:
+        yield notice("old_shares_can_sign", threshold=lowest_threshold)
 
 
-def find_new_agents(present: Policy, policy: Policy) -> frozenset[str]:
-    """Return the holders whose agents were not those of holders before."""
-    was, now = (_holding_agents(each) for each in (present, policy))
+def find_new_agents(current: Policy, policy: Policy) -> frozenset[str]:
+    """Return the names of the holders in ``policy`` whose agents hold no share under the current policy."""
+    was, now = _holding_agents(current), _holding_agents(policy)
     return frozenset(key.name for key in now - was)
 
 
 def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ...], int]:
-    """Return who has left with shares of a key, and how few ever were enough to sign: they still are.
+    """Return the former holders of a key, and the lowest signing threshold that the key has ever had.
 
-    A holder with a new agent is among them, as the old machine may be in other hands. Policies that
-    this version cannot read are skipped, because one of them would otherwise prevent every later change.
+    Resharing does not invalidate old shares, so the lowest threshold remains sufficient to sign. A holder who
+    has a new agent counts as a former holder, because someone else may have the old computer. Policies that
+    this version cannot read are skipped, because one such policy would otherwise prevent every later change.
     """
-    readable = filter(has_readable_settings, policies)
     uses = [
-        (held, policy)
-        for policy in readable
-        if (held := require_settings(policy).holders) and held.key == key
+        (holders, policy)
+        for policy in filter(has_readable_settings, policies)
+        if (holders := require_settings(policy).holders) and holders.key == key
     ]
     agents = [_holding_agents(policy) for _, policy in uses]
     departed = frozenset[AgentKey]().union(*agents) - agents[-1]
-    return tuple(sorted(agent_key.name for agent_key in departed)), min(held.needed for held, _ in uses)
+    return tuple(sorted(agent.name for agent in departed)), min(holders.needed for holders, _ in uses)
 
 
 def _holding_agents(policy: Policy) -> frozenset[AgentKey]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A plan is what ``policy.toml`` says: a root and a policy without their keys and their past."""
+"""The contents of ``policy.toml``: a root of trust and a policy, without signers' keys or history."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -11,42 +11,50 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.rules.policy_settings import PolicySettings, require_settings
 
 EVERYONE: Final = "everyone"
-"""The role that every person has, and no machine."""
+"""The implicit role that every person has. Machine signers do not have it."""
 ANYBODY: Final = "anybody"
-"""What screens call it, so no role has this name."""
+"""A forbidden role name, because readers would mistake it for ``EVERYONE``."""
+
+
+class SignerThreshold(Frozen):
+    """A requirement that a certain number of the named signers take part, such as two of three people."""
+
+    threshold: int
+    names: tuple[str, ...]
 
 
 class PolicyConfig(Frozen, kw_only=True):
-    """Who is there, and what they may do."""
+    """The signers of an organization and what they may do, as written in ``policy.toml``."""
 
     organisation: str
     people: Mapping[str, frozenset[str]]
-    """Their roles, without ``EVERYONE``."""
+    """The roles of each person, not including ``EVERYONE``."""
     machines: Mapping[str, frozenset[str]]
     without_keys: frozenset[str] = frozenset()
-    """People in whose name machines ask; or whose keys were revoked, and who have no new ones yet."""
+    """People who have no keys: machine signers make requests for them, or their keys were revoked."""
     root: frozenset[str]
+    """The names of the policy administrators."""
     root_threshold: int
     witnesses: frozenset[str] | None = None
-    """None: every person who has an agent."""
+    """The signers whose agents are witnesses, or None for every person who has an agent."""
     witness_threshold: int = 1
     rules: tuple[Rule, ...]
     release_keys: tuple[ReleaseKey, ...] = ()
-    """They belong to nobody who joins, so these alone are written out."""
+    """These are the only keys in ``policy.toml``, because no signer enrolls them with ``join``."""
     settings: PolicySettings = PolicySettings()
-    """Only the settings that ``policy.toml`` contains, so without the agents' keys and the holders."""
+    """Only the settings that ``policy.toml`` contains, which excludes agent keys and key share holders."""
     expires: datetime | None = None
-    """None: a year after the draft."""
+    """When the policy expires, or None for a year after it is drafted."""
 
     @property
     def roles_of(self) -> dict[str, frozenset[str]]:
-        """Of people and machines, by their names in order."""
+        """The roles of all people and machine signers, including ``EVERYONE``, sorted by name."""
         people = {name: roles | {EVERYONE} for name, roles in self.people.items()}
         return dict(sorted({**people, **self.machines}.items()))
 
 
 def plan_of(root: Root, policy: Policy) -> PolicyConfig:
-    """Return as much of a root and a policy as ``policy.toml`` can say."""
+    """Return the parts of a root of trust and a policy that ``policy.toml`` can express."""
     settings = require_settings(policy)
     witnesses = frozenset(witness_owner(witness.name) for witness in policy.log.witnesses)
     with_agents = policy.persons & {agent.name for agent in settings.agents}
@@ -67,5 +75,22 @@ def plan_of(root: Root, policy: Policy) -> PolicyConfig:
 
 
 def witness_owner(witness: str) -> str:
-    """A witness is called ``ORGANIZATION/NAME``."""
+    """Return the name of the signer who runs a witness. Witness names have the form ``ORGANIZATION/NAME``."""
     return witness.rpartition("/")[2]
+
+
+def witnesses_of(policy: Policy) -> SignerThreshold:
+    """Return the signers whose agents are witnesses, and how many of them must cosign the log."""
+    names = tuple(witness_owner(witness.name) for witness in policy.log.witnesses)
+    return SignerThreshold(threshold=policy.log.threshold, names=names)
+
+
+def administrators_of(root: Root) -> list[SignerThreshold]:
+    """Return who must sign a policy change. Only a root of trust from another program has several groups."""
+    return [
+        SignerThreshold(
+            threshold=required.threshold,
+            names=tuple(signer.name for signer in root.signers if required.role in signer.roles),
+        )
+        for required in root.quorum
+    ]

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a signer's own replica knows.  Drafts and checks rest on this, and never on the coordinator."""
+"""Extracts the history that is needed to draft and check policies from a signer's own copy of the log.
+
+Drafts and checks rely on this verified history, so a malicious coordinator cannot misrepresent past keys or
+releases to them.
+"""
 
 from collections.abc import Mapping, Set
 from datetime import datetime
@@ -16,31 +20,35 @@ from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.state import LogState, outcomes_of
 
 Owners: TypeAlias = Mapping[str, tuple[str, Key]]
-"""Each key that a policy has ever listed for a signer or an agent, or as a release key; by its id."""
+"""Maps the ID of every key that any policy has listed to the name of its owner and the key itself."""
 RELEASE_KEY: Final = "the releases"
-"""The owner of a release key.  No signer can have this name."""
+"""The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
+UNKNOWN_OWNER: Final = "an unknown owner"
+"""The placeholder for the owner of a key that no policy has ever listed."""
 
 
 class PolicyContext(Frozen):
-    """The state of the log, and as much of its past as a change of the policy needs."""
+    """The current state of the log, and the parts of its history that are relevant to a policy change."""
 
     state: LogState
     history: LogHistory
     outcomes: tuple[Outcome, ...]
+    """All approved requests in order, such as releases and revocations."""
     heads: tuple[str, ...]
+    """The hash chain over ``outcomes``: ``heads[n]`` is the digest that covers the first n outcomes."""
     owners: Owners
     first_listed: Mapping[str, int]
     """For each key, the position of the first policy that listed it."""
     last_listed: Mapping[str, int]
     """For each key, the position of the last policy that listed it."""
     blocked_at: Mapping[str, datetime]
-    """When somebody first spoke against each blocked key."""
+    """For each blocked key, the time of the first vote that led to the block."""
     reported_stolen: frozenset[str]
-    """The blocked keys that were reported with a key of their own owner, which a thief may hold."""
+    """The blocked keys that were reported by a key of the same owner. A thief may have made that report."""
     commit_times: CommitTimes
 
     def head_before(self, theft: datetime, stolen: Set[str]) -> str:
-        """Return ``good_until`` for stolen keys: the head of the commits that provably predate the theft."""
+        """Return the ``good_until`` value for stolen keys: the last head that provably predates the theft."""
         distrusted = {*stolen, *(key.id for key in self.state.policy.revoked_keys)}
         earlier = self.commit_times.commits_before(theft, distrusted)
         counts = (count for count, outcome in enumerate(self.outcomes, 1) if outcome.commit in earlier)
@@ -48,6 +56,7 @@ class PolicyContext(Frozen):
 
 
 def owners_in(history: LogHistory) -> Owners:
+    """Return every signing key, agent key, and release key that any policy has listed, with its owner."""
     owners: dict[str, tuple[str, Key]] = {}
     for logged in all_policies(history):
         policy = logged.policy
@@ -58,7 +67,8 @@ def owners_in(history: LogHistory) -> Owners:
 
 
 def load_policy_context(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
-    # A word that nobody seconded must not date a later theft years back.
+    """Build the context from a verified log. ``stored_before`` tells when the replica stored its entries."""
+    # Votes that expired without support are ignored. They would otherwise date a later theft far too early.
     blocks = [(logged.entry.at, block) for logged, block in all_blocks(history)]
     blocked_at = {}
     for key_id in state.blocked:

@@ -1,39 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The difference between two policies in words.  Signers read it before, and auditors afterwards.
+"""Computes the differences between two policies.
 
-Something weakens if it may let a release pass that would not have passed, or gives anybody more say.
+Administrators read the differences before they sign a proposal, and auditors read them afterward. The list
+must be complete, because the author of a proposal could hide a key or a weaker rule in any field that is not
+compared. ``tests/governance/test_nothing_hidden.py`` checks this for every field.
+
+A change is marked with ``weakens`` if it may allow a release that was not possible before, or if it gives
+anyone more authority. The mark asks for attention. Routine changes, such as adding a signer, have it too.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from datetime import timedelta
 from operator import itemgetter
-from typing import Final
+from typing import Final, TypeAlias
 
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import replace
 from quorumseal.governance.drafts import ROOT_ROLE
+from quorumseal.governance.facts import PolicyChange, PolicyFact, change
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_share_holders import find_new_agents, holders_text
-from quorumseal.governance.policy_config import EVERYONE, witness_owner
+from quorumseal.governance.key_share_holders import find_new_agents
+from quorumseal.governance.policy_config import administrators_of, witness_owner, witnesses_of
 from quorumseal.governance.policy_context import Owners
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
-from quorumseal.kernel.signers import Key, Signer, SignerList
-from quorumseal.policy_text.formatting import (
-    account_text,
-    all_of,
-    calendar_text,
-    expiry_text,
-    former_key_text,
-    job_text,
-    key_text,
-    release_key_text,
-    root_text,
-    rule_text,
-    some_of,
-    source_text,
-    span_text,
-)
+from quorumseal.kernel.signers import Key, SignerList, load_key
 from quorumseal.rules.policy_settings import (
     PolicySettings,
     agent_keys_of,
@@ -41,140 +32,128 @@ from quorumseal.rules.policy_settings import (
     settings_of,
     unblocks_of,
 )
-from quorumseal.terminal.times import duration_text
 
-
-class PolicyChange(Frozen, kw_only=False):
-    """One line of it."""
-
-    about: str
-    text: str
-    weakens: bool = False
-
-
-_NOBODY: Final[Owners] = {}
-_SETTINGS: Final[dict[str, Callable[[PolicySettings], str]]] = {
-    "deadline": lambda settings: span_text(settings.deadline),
-    "business time": lambda settings: calendar_text(settings.calendar),
-    "extensions": lambda settings: str(settings.max_extensions),
-    "invited in turn": lambda settings: ", ".join(settings.turns) or "none",
-    "time to veto": lambda settings: duration_text(settings.veto_window),
-    "time to report": lambda settings: duration_text(settings.report_within),
-    "break-glasses": lambda settings: f"{settings.break_glass_per_quarter} a quarter",
-    "sources": lambda settings: "; ".join(map(source_text, settings.sources or ())) or "none",
-    "demo": lambda settings: "yes" if settings.drill else "no",
-}
+_ListedKey: TypeAlias = tuple[str, str, Key]
+"""The name of a key's owner, the key's purpose ("signing", "agent", or "witness"), and the key."""
+_NO_OWNERS: Final[Owners] = {}
 
 
 def compare_policies(
-    old_root: Root, old: Policy, new_root: Root, new: Policy, owners: Owners = _NOBODY
+    old_root: Root, old: Policy, new_root: Root, new: Policy, owners: Owners = _NO_OWNERS
 ) -> tuple[PolicyChange, ...]:
-    """Return every difference, except in the references to the past that each policy updates."""
+    """Return every difference between two policies and their roots of trust.
+
+    The fields that link a document to its predecessors are not compared, because they change every time.
+    ``owners`` supplies the owner and the fingerprint of keys that the policies mention only by ID.
+    """
     return (
-        *_signers(old, new),
-        *_keys(old, new, owners),
-        *_unblocked(new, owners),
-        *_root(old_root, old, new_root, new),
-        *_rules(old, new),
-        *_log(old, new),
-        *_release_keys(old, new),
-        *_settings(old, new),
-        *_unreadable(old_root, new_root),
-        *_changed("holds until", expiry_text(old.expires), expiry_text(new.expires)),
+        *_compare_signers(old, new),
+        *_compare_keys(old, new, owners),
+        *_unblocked_keys(new, owners),
+        *_compare_roots(old_root, old, new_root, new),
+        *_compare_rules(old, new),
+        *_compare_logs(old, new),
+        *_compare_release_keys(old, new),
+        *_compare_settings(old, new),
+        *_compare_unsupported_fields(old_root, new_root),
+        *_changed("expires", old.expires, new.expires),
     )
 
 
-def _unblocked(new: Policy, owners: Owners) -> Iterator[PolicyChange]:
+def _unblocked_keys(new: Policy, owners: Owners) -> Iterator[PolicyChange]:
     keys = (
         (owners[key_id][0], fingerprint(owners[key_id][1])) if key_id in owners else ("unknown", key_id)
         for key_id in sorted(unblocks_of(new))
     )
     for name, key in sorted(keys):
-        yield PolicyChange(name, f"unblocked: {key}", weakens=True)
+        yield change("key_unblocked", name, fingerprint=key, weakens=True)
 
 
-def _changed(about: str, was: str, now: str, *, weakens: bool = False) -> Iterator[PolicyChange]:
-    if was != now:
-        yield PolicyChange(about, f"{now} (was: {was})", weakens)
+def _changed(
+    kind: str, old: PolicyFact, new: PolicyFact, *, weakens: bool = False, about: str = ""
+) -> Iterator[PolicyChange]:
+    """Yield a change with the facts ``old`` and ``new``, unless the two values are equal."""
+    if old != new:
+        yield change(kind, about or kind, old=old, new=new, weakens=weakens)
 
 
-def _signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = ({signer.name: signer for signer in policy.signers} for policy in (old, new))
-    vetoing = {role for rule in new.rules for role in rule.veto}
+def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+    before, after = (
+        {signer.name: replace(signer, keys=()) for signer in policy.signers} for policy in (old, new)
+    )
+    veto_roles = {role for rule in new.rules for role in rule.veto}
     for name in sorted(before.keys() | after.keys()):
         if name not in after:
-            yield PolicyChange(name, "leaves")
+            yield change("signer_removed", name)
         elif name not in before:
-            yield PolicyChange(name, f"joins as {_standing(after[name])}", weakens=True)
+            yield change("signer_added", name, signer=after[name], weakens=True)
         else:
             was, now = before[name], after[name]
-            weakens = was.machine != now.machine or bool(
-                now.roles - was.roles or (was.roles - now.roles) & vetoing
-            )
-            yield from _changed(name, _standing(was), _standing(now), weakens=weakens)
+            gained, lost = now.roles - was.roles, was.roles - now.roles
+            weakens = was.machine != now.machine or bool(gained or lost & veto_roles)
+            yield from _changed("signer", was, now, weakens=weakens, about=name)
 
 
-def _standing(signer: Signer) -> str:
-    usual = set() if signer.machine else {EVERYONE}
-    roles = all_of(signer.roles - usual) if signer.roles - usual else "no role"
-    outside = "" if usual <= signer.roles else f", not in {EVERYONE}"
-    return f"a {'machine' if signer.machine else 'person'} in {roles}{outside}"
-
-
-def _keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
-    before, after = _held(old), _held(new)
+def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
+    before, after = _listed_keys(old), _listed_keys(new)
     was, now = ({key.id: key.good_until for key in policy.revoked_keys} for policy in (old, new))
-    for name, kind, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
-        if (name, kind, key) in after:
-            yield PolicyChange(name, f"new {kind} {key_text(key)}", weakens=True)
+    for name, purpose, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
+        if (name, purpose, key) not in after:
+            yield change("key_revoked" if key.id in now else "key_removed", name, purpose=purpose, key=key)
+        elif purpose == "signing" and key.is_passkey and load_key(key):
+            yield change("passkey_added", name, key=key, weakens=True)
         else:
-            yield PolicyChange(name, f"{kind} {'revoked' if key.id in now else 'removed'}: {key_text(key)}")
-    said = {key.id for _, _, key in before - after}
+            yield change("key_added", name, purpose=purpose, key=key, weakens=True)
+    already_reported = {key.id for _, _, key in before - after}
     for key_id in sorted(was.keys() | now.keys()):
-        named = former_key_text(key_id, owners)
+        revoked = owners.get(key_id, key_id)
         if key_id not in now:
-            yield PolicyChange("revoked key", f"{named} counts again for all that it signed", weakens=True)
+            yield change("revocation_removed", "revoked_keys", key=revoked, weakens=True)
         elif key_id in was and was[key_id] != now[key_id]:
-            yield PolicyChange("revoked key", f"{named} is good up to another release than before")
-        elif key_id not in was and key_id not in said:
-            yield PolicyChange("revoked key", named)
+            yield change("revocation_moved", "revoked_keys", key=revoked)
+        elif key_id not in was and key_id not in already_reported:
+            yield change("revocation_added", "revoked_keys", key=revoked)
 
 
-def _held(policy: Policy) -> set[tuple[str, str, Key]]:
+def _listed_keys(policy: Policy) -> set[_ListedKey]:
+    """Return the signers' keys. A witness key is listed separately only if it is not the agent key."""
     agents = {(key.name, "agent", key.key) for key in agent_keys_of(policy)}
     witnesses = {(witness_owner(witness.name), "agent", witness.key) for witness in policy.log.witnesses}
-    return _signing(policy) | agents | {(name, "witness key", key) for name, _, key in witnesses - agents}
+    return _signing_keys(policy) | agents | {(name, "witness", key) for name, _, key in witnesses - agents}
 
 
-def _signing(signer_list: SignerList) -> set[tuple[str, str, Key]]:
-    return {(signer.name, "key", key) for signer in signer_list.signers for key in signer.keys}
+def _signing_keys(signer_list: SignerList) -> set[_ListedKey]:
+    return {(signer.name, "signing", key) for signer in signer_list.signers for key in signer.keys}
 
 
-def _sorted(held: Set[tuple[str, str, Key]]) -> list[tuple[str, str, Key]]:
-    return sorted(held, key=lambda each: (each[0], each[1] != "key", key_text(each[2])))
+def _sorted(keys: Set[_ListedKey]) -> list[_ListedKey]:
+    return sorted(keys, key=lambda listed: (listed[0], listed[1] != "signing", fingerprint(listed[2])))
 
 
-def _root(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[PolicyChange]:
+def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[PolicyChange]:
     if new_root == old_root:
         return
-    yield from _changed("organisation", old_root.organisation, new_root.organisation, weakens=True)
-    was, now = root_text(old_root), root_text(new_root)
+    yield from _changed("organization", old_root.organisation, new_root.organisation, weakens=True)
+    was, now = administrators_of(old_root), administrators_of(new_root)
     if was == now:
-        yield PolicyChange("root", f"is renewed; still {now}")
+        yield change("root_renewed", "root", administrators=now)
     gains = not _memberships(new_root) <= _memberships(old_root)
-    yield from _changed("root", was, now, weakens=gains or _asks_less(old_root.quorum, new_root.quorum))
-    for name, _, key in _sorted(_signing(new_root) - _signing(old_root) - _signing(new)):
-        yield PolicyChange("root", f"new key of {name}, for the root alone: {key_text(key)}", weakens=True)
-    for name, _, key in _sorted(_signing(old_root) - _signing(new_root) - (_signing(old) - _signing(new))):
+    yield from _changed("root", was, now, weakens=gains or _requires_less(old_root.quorum, new_root.quorum))
+    # Keys that the policy also gains or loses have already been reported by _compare_keys.
+    old_keys, new_keys = _signing_keys(old_root), _signing_keys(new_root)
+    for name, _, key in _sorted(new_keys - old_keys - _signing_keys(new)):
+        yield change("root_key_added", "root", name=name, key=key, weakens=True)
+    for name, _, key in _sorted(old_keys - new_keys - (_signing_keys(old) - _signing_keys(new))):
         if any(signer.name == name for signer in new_root.signers):
-            yield PolicyChange("root", f"no longer has a key of {name}: {key_text(key)}")
+            yield change("root_key_removed", "root", name=name, key=key)
 
 
 def _memberships(root: Root) -> set[tuple[str, str]]:
     return {(signer.name, role) for signer in root.signers for role in signer.roles}
 
 
-def _asks_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
+def _requires_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -> bool:
+    """Return whether the new quorum drops a role, lowers a threshold, or drops a required check."""
     now = {requirement.role: requirement for requirement in new}
     return any(
         was.role not in now
@@ -184,119 +163,122 @@ def _asks_less(old: Iterable[RoleRequirement], new: Iterable[RoleRequirement]) -
     )
 
 
-def _rules(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    """Follow each product, so that none moves to a weaker rule unsaid."""
-    before, after = _by_product(old), _by_product(new)
-    together: dict[tuple[Action, Rule | None, Rule | None], list[str]] = defaultdict(list)
+def _compare_rules(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+    """Compare the rules product by product, so that moving a product to a weaker rule is also reported."""
+    before, after = _rules_by_product(old), _rules_by_product(new)
+    grouped: dict[tuple[Action, Rule | None, Rule | None], list[str]] = defaultdict(list)
     for action, product in dict.fromkeys([*after, *before]):
-        together[action, before.get((action, product)), after.get((action, product))].append(product)
-    for (action, was, now), products in together.items():
-        before_text, now_text = ("has no rule" if rule is None else rule_text(rule) for rule in (was, now))
-        if before_text != now_text:
-            text = f"of {all_of(products)} {now_text} (was: {before_text})"
-            yield PolicyChange(str(action), text, _is_weaker(action, was, now))
+        grouped[action, before.get((action, product)), after.get((action, product))].append(product)
+    for (action, was, now), products in grouped.items():
+        if was != now:
+            weakens = _is_weaker(action, was, now)
+            kind = "rule_added" if was is None else "rule_removed" if now is None else "rule_changed"
+            yield change(kind, str(action), products=products, old=was, new=now, weakens=weakens)
 
 
-def _by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
+def _rules_by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
     bare = ((rule.products, replace(rule, products=frozenset())) for rule in policy.rules)
     return {(rule.action, product): rule for products, rule in bare for product in sorted(products)}
 
 
 def _is_weaker(action: Action, was: Rule | None, now: Rule | None) -> bool:
     if was is None or now is None:
+        # A new rule grants authority. Removing a revoke or hold rule removes a way to stop a release.
         return was is None or not action.releases
     return (
-        _asks_less(was.quorum, now.quorum)
+        _requires_less(was.quorum, now.quorum)
         or now.requester_counts > was.requester_counts
-        or now.requesters != was.requesters  # with fewer, a machine that could ask gets a seat (C4)
+        # Removing a requester role also weakens: a machine that can no longer request may approve (C4).
+        or now.requesters != was.requesters
         or not was.veto <= now.veto
         or not now.waivable <= was.waivable
         or (now.lasts or timedelta(0)) > (was.lasts or timedelta(0))
     )
 
 
-def _log(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+def _compare_logs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     was, now = old.log, new.log
-    yield from _changed("log", now=now.origin, was=was.origin, weakens=True)
-    yield from _changed("log's key", key_text(was.key), key_text(now.key))
-    before, after = ([witness.name for witness in log.witnesses] for log in (was, now))
-    before_text, now_text = (
-        some_of(log.threshold, [witness_owner(witness.name) for witness in log.witnesses])
-        for log in (was, now)
-    )
-    weakens = now.threshold < was.threshold or not set(after) <= set(before)
-    yield from _changed("witnesses", before_text, now_text, weakens=weakens)
+    yield from _changed("log", was.origin, now.origin, weakens=True)
+    yield from _changed("log_key", was.key, now.key)
+    before, after = ({witness.name for witness in log.witnesses} for log in (was, now))
+    weakens = now.threshold < was.threshold or not after <= before
+    yield from _changed("witnesses", witnesses_of(old), witnesses_of(new), weakens=weakens)
 
 
-def _release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = ({key.key: key.products for key in policy.release_keys} for policy in (old, new))
-    for key in sorted(before.keys() | after.keys(), key=key_text):
-        was, now = before.get(key), after.get(key)
-        if now is None:
-            yield PolicyChange("release key", f"removed: {key_text(key)}")
-        elif was != now:
-            text = release_key_text(key, now) + (f" (was: {all_of(was)})" if was else "")
-            yield PolicyChange("release key", text, weakens=was is None or not now <= was)
+def _compare_release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+    before, after = ({listed.key: listed for listed in policy.release_keys} for policy in (old, new))
+    for key in sorted(before.keys() | after.keys(), key=fingerprint):
+        if key not in after:
+            yield change("release_key_removed", "release_key", key=key)
+        elif key not in before:
+            yield change("release_key_added", "release_key", key=after[key], weakens=True)
+        else:
+            weakens = not after[key].products <= before[key].products
+            yield from _changed("release_key", before[key], after[key], weakens=weakens)
 
 
-def _settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+def _compare_settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     was, now = settings_of(old), settings_of(new)
     if isinstance(was, PolicySettings) and isinstance(now, PolicySettings):
-        yield from (*_holders(old, new), *_rule_settings(was, now), *_jobs(old, new))
+        yield from (*_compare_holders(old, new), *_compare_simple_settings(was, now), *_compare_ci(old, new))
     elif old.notes != new.notes:
-        yield PolicyChange("settings", "they change, and this version cannot read them", weakens=True)
+        yield change("settings_unreadable", "settings", weakens=True)
 
 
-def _holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+def _compare_holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     was, now = require_settings(old).holders, require_settings(new).holders
     if now is not None and (was is None or (was.key, was.making) != (now.key, now.making)):
-        yield PolicyChange("holders", f"{holders_text(now)}; each has signed that they made it together")
+        yield change("threshold_key_created", "holders", holders=now)
         return
-    newcomers = find_new_agents(old, new)
-    weakens = was is not None and (now is None or now.needed < was.needed or bool(newcomers))
-    yield from _changed("holders", holders_text(was), holders_text(now), weakens=weakens)
-    if newcomers:
-        yield PolicyChange("holders", f"a share goes to a new agent of {all_of(newcomers)}", weakens=True)
+    new_agents = find_new_agents(old, new)
+    weakens = was is not None and (now is None or now.needed < was.needed or bool(new_agents))
+    yield from _changed("holders", was, now, weakens=weakens)
+    if new_agents:
+        yield change("share_given", "holders", names=new_agents, weakens=True)
 
 
-def _rule_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
-    weaker = {
-        "extensions": now.max_extensions > was.max_extensions,
-        "time to veto": now.veto_window < was.veto_window,
-        "time to report": now.report_within > was.report_within,
-        "break-glasses": now.break_glass_per_quarter > was.break_glass_per_quarter,
-        "sources": not {*(was.sources or ())} <= {*(now.sources or ())},
-        "demo": was.drill,
-    }
-    for about, text_of in _SETTINGS.items():
-        yield from _changed(about, text_of(was), text_of(now), weakens=weaker.get(about, False))
-
-
-def _jobs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    def said(settings: PolicySettings) -> list[tuple[str, str]]:
-        jobs = [("job", job_text(job)) for job in settings.jobs or ()]
-        return jobs + [("account", account_text(account)) for account in settings.accounts or ()]
-
-    was, now = require_settings(old), require_settings(new)
-    before, after = said(was), said(now)
-    yield from (
-        PolicyChange(about, f"no longer: {text}") for about, text in before if (about, text) not in after
+def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
+    yield from _changed("deadline", was.deadline, now.deadline)
+    yield from _changed("calendar", was.calendar, now.calendar)
+    yield from _changed("approval_order", was.turns, now.turns)
+    yield from _changed(
+        "veto_window", was.veto_window, now.veto_window, weakens=now.veto_window < was.veto_window
     )
-    yield from (PolicyChange(*each, weakens=True) for each in after if each not in before)
+    for limit in "max_extensions", "report_within", "break_glass_per_quarter":
+        old, new = getattr(was, limit), getattr(now, limit)
+        yield from _changed(limit, old, new, weakens=new > old)
+    old, new = was.sources or (), now.sources or ()
+    yield from _changed("sources", old, new, weakens=not {*old} <= {*new})
+    yield from _changed("demo", was.drill, now.drill, weakens=was.drill)
+
+
+def _compare_ci(old: Policy, new: Policy) -> Iterator[PolicyChange]:
+    """Compare the trusted CI jobs, and the CI provider accounts of the people who may trigger them."""
+    was, now = require_settings(old), require_settings(new)
+    before, after = (
+        [("job", job) for job in settings.jobs or ()]
+        + [("account", account) for account in settings.accounts or ()]
+        for settings in (was, now)
+    )
+    yield from (change("ci_removed", about, old=item) for about, item in before if (about, item) not in after)
+    for about, item in after:
+        if (about, item) not in before:
+            yield change("ci_added", about, new=item, weakens=True)
     for name in sorted((was.job_machines - now.job_machines) & {signer.name for signer in new.signers}):
-        yield PolicyChange(name, "needs no token any more, though the coordinator has its key", weakens=True)
+        yield change("token_not_required", name, weakens=True)
 
 
-def _unreadable(old_root: Root, new_root: Root) -> Iterator[PolicyChange]:
-    """No agent of ours signs these, but a root may have used another program."""
+def _compare_unsupported_fields(old_root: Root, new_root: Root) -> Iterator[PolicyChange]:
+    """Report changes to the parts of a root of trust that ``policy.toml`` cannot express.
 
-    def rest(root: Root) -> object:
+    Quorumseal's agent refuses to sign such a change, but the administrators may have used another program.
+    """
+
+    def unsupported_fields(root: Root) -> object:
         members = [(signer.name, signer.machine, signer.roles) for signer in root.signers]
-        odd = [member for member in members if member[1:] != (False, frozenset({ROOT_ROLE}))]
-        checks = [
-            requirement for requirement in root.quorum if requirement.checks or requirement.role != ROOT_ROLE
-        ]
-        return root.notes, odd, checks
+        unusual = [member for member in members if member[1:] != (False, frozenset({ROOT_ROLE}))]
+        checks = [required for required in root.quorum if required.checks or required.role != ROOT_ROLE]
+        return root.notes, unusual, checks
 
-    if rest(old_root) != rest(new_root):
-        yield PolicyChange("besides", "something changes that no policy.toml can say", weakens=True)
+    if unsupported_fields(old_root) != unsupported_fields(new_root):
+        yield change("root_unsupported", "root", weakens=True)

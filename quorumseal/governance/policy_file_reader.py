@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Read ``policy.toml``.  The comments that ``commented_file`` writes are its reference."""
+"""Parses ``policy.toml``. The comments in the template in ``policy_file_writer`` document the format."""
 
 import re
 from collections.abc import Callable, Iterable
@@ -9,8 +9,8 @@ from typing import Final, TypeVar
 
 from quorumseal.errors import FormatError, InvalidKeyError
 from quorumseal.frozen import replace
-from quorumseal.governance.defaults import TEMPORARY_TIME, suggest_root_threshold
-from quorumseal.governance.errors import mistake
+from quorumseal.governance.defaults import DEFAULT_TEMPORARY_DURATION, suggest_root_threshold
+from quorumseal.governance.facts import invalid
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
 from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
 from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
@@ -23,7 +23,7 @@ from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_span
 from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.toml_settings import describe_settings_error, parse_toml
+from quorumseal.toml_settings import parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20
 _TOP_LEVEL_KEYS: Final = (
@@ -35,17 +35,21 @@ _Read = TypeVar("_Read")
 
 
 def read_policy_config(policy_file: str, file_name: str = "policy.toml") -> PolicyConfig:
-    """Return what the file says.  Whether a team could work by it is another question."""
+    """Parse the text of a ``policy.toml`` file. ``satisfiability`` checks whether the policy could work.
+
+    Raises:
+        PolicyError: The text is not valid TOML, or a setting is missing, unknown, or invalid.
+    """
     try:
         fields = FieldReader(parse_toml(policy_file, allow_dates=True))
-        config = _read_whole(fields)
+        config = _read_config(fields)
         fields.require_all_read()
     except FormatError as error:
-        raise mistake(describe_settings_error(file_name, error)) from None
+        raise invalid("invalid_file", problem=(file_name, str(error.facts["detail"]))) from None
     return config
 
 
-def _read_whole(fields: FieldReader) -> PolicyConfig:
+def _read_config(fields: FieldReader) -> PolicyConfig:
     fields.require_known(*_TOP_LEVEL_KEYS)
     organisation = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
@@ -53,14 +57,14 @@ def _read_whole(fields: FieldReader) -> PolicyConfig:
     rules = tuple(map(_read_rule, fields.objects("rule")))
     root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
     members = _names(root, "members", people.keys() - without_keys)
-    usual = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+    default = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
     return PolicyConfig(
         organisation=organisation,
         people=people,
         machines=machines,
         without_keys=without_keys,
         root=members,
-        root_threshold=_threshold(root, usual, MAX_THRESHOLD),
+        root_threshold=_threshold(root, default, MAX_THRESHOLD),
         witnesses=_names(witnesses, "members") if "members" in witnesses else None,
         witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
         rules=rules,
@@ -102,12 +106,14 @@ def _read_rule(fields: FieldReader) -> Rule:
         quorum=needs,
         veto=_names(fields, "veto"),
         waivable=_names(fields, "waivable"),
-        lasts=_read_lasts(fields, action),
+        lasts=_read_rule_duration(fields, action),
     )
     if not rule.products:
         raise FormatError(f"{fields.path('products')} must name a product")
     if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
-        raise FormatError(f"{quorum.where} must have two seats, or one person could {action} alone")
+        raise FormatError(
+            f"{quorum.where} must require at least two approvals, or one person could {action} alone"
+        )
     return rule
 
 
@@ -123,23 +129,23 @@ def _read_ssh_line(line: str) -> Key:
     with suppress(IndexError, ValueError, InvalidKeyError):
         if (key := PublicKey.from_ssh(decode_base64(line.split()[1]))).is_plain:
             return Key.of(key)
-    raise FormatError("write an Ed25519 or P-256 key as ssh-add -L shows it")
+    raise FormatError("expected an Ed25519 or P-256 public key in the format that ssh-add -L prints")
 
 
-def _read_lasts(fields: FieldReader, action: Action) -> timedelta | None:
+def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None:
     if "duration" not in fields:
-        return TEMPORARY_TIME if action.is_temporary else None
+        return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
     if not action.is_temporary:
-        raise FormatError(f"{fields.path('duration')}: only break-glass and hold end by themselves")
+        raise FormatError(f"{fields.path('duration')}: only break-glass and hold rules can have a duration")
     lasts = _parse(fields, "duration", _read_duration)
     if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
         raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
     return lasts
 
 
-def _read_settings(whole: FieldReader) -> PolicySettings:
-    """Spell them as they are signed, so that their own reader judges them."""
-    fields, signed = _table(whole, "settings"), PolicySettings().to_json()
+def _read_settings(document: FieldReader) -> PolicySettings:
+    """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
+    fields, signed = _table(document, "settings"), PolicySettings().to_json()
     for name in ("deadline", "max_extensions", "break_glass_per_quarter"):
         if name in fields:
             signed[name] = fields.value(name)
@@ -148,16 +154,16 @@ def _read_settings(whole: FieldReader) -> PolicySettings:
     for name in ("veto_window", "report_within"):
         if name in fields:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
-    sources = _table(whole, "sources")
+    sources = _table(document, "sources")
     if products := sorted(_keys(sources)):
         signed["sources"] = [
             {"product": product, "repository": sources.text(product)} for product in products
         ]
-    if jobs := _read_jobs(_table(whole, "jobs")):
+    if jobs := _read_jobs(_table(document, "jobs")):
         signed["jobs"] = jobs
-    if accounts := _read_accounts(_table(whole, "accounts")):
+    if accounts := _read_accounts(_table(document, "accounts")):
         signed["accounts"] = accounts
-    calendar = _table(whole, "calendar")
+    calendar = _table(document, "calendar")
     given = {name: calendar.value(name) for name in calendar.names()}
     calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
     settings = replace(
@@ -168,7 +174,7 @@ def _read_settings(whole: FieldReader) -> PolicySettings:
 
 
 def _parse_names(fields: FieldReader, name: str) -> tuple[str, ...]:
-    """Read an ordered list of names, so that an error mentions the key in the file, not the signed one."""
+    """Read an ordered list of names. Errors then mention the key in the file instead of the signed field."""
     read_all = text_format(check_name).read_all
     assert read_all is not None  # noqa: S101 - text formats can always be listed
     return tuple(read_all(fields, name))
@@ -197,7 +203,7 @@ def _read_accounts(table: FieldReader) -> list[JsonValue]:
 def _read_duration(text: str) -> timedelta:
     span = read_span(text)
     if not isinstance(span, timedelta):
-        raise FormatError("this runs by the clock, so write it like 10m, 12h or 3d")
+        raise FormatError("business time is not allowed here, so write a duration like 10m, 12h, or 3d")
     return span
 
 
@@ -214,17 +220,17 @@ def _table(fields: FieldReader, name: str) -> FieldReader:
     return fields.object(name) if name in fields else FieldReader({}, fields.path(name))
 
 
-def _threshold(table: FieldReader, usual: int, most: int) -> int:
-    return table.integer("threshold", at_least=1, at_most=most) if "threshold" in table else usual
+def _threshold(table: FieldReader, default: int, maximum: int) -> int:
+    return table.integer("threshold", at_least=1, at_most=maximum) if "threshold" in table else default
 
 
 def _keys(table: FieldReader) -> list[str]:
     return [_parse(FieldReader({name: name}, table.where), name, check_name) for name in table.names()]
 
 
-def _names(fields: FieldReader, name: str, usual: Iterable[str] = ()) -> frozenset[str]:
+def _names(fields: FieldReader, name: str, default: Iterable[str] = ()) -> frozenset[str]:
     if name not in fields:
-        return frozenset(usual)
+        return frozenset(default)
     return frozenset(
         _parse(FieldReader({name: text}, fields.where), name, check_name) for text in fields.texts(name)
     )

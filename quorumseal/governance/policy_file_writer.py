@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write ``policy.toml``, with the comments that are its reference."""
+"""Writes ``policy.toml``, including the comments that document its format."""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Set
@@ -15,61 +15,71 @@ from quorumseal.rules.calendar import write_span
 from quorumseal.rules.policy_settings import PolicySettings
 
 _FILE: Final = """\
-# Who may release what.  People's keys are not here: they come by `join`.
+# This file defines who may request and approve releases. It does not contain
+# signers' keys, which are enrolled with "quorumseal join".
 organization = {organisation}
-# Nothing is released after this day.  Left out, it is a year from now.
+# Nothing can be released from this date on. The default is one year from now.
 {expires}
-# People who do not join; a machine can still ask in their name.
+# People who have no keys. A machine signer can make requests on their behalf.
 without_keys = {without_keys}
 {demo}
-# Each person's roles.  All people also have the role "everyone".
+# The roles of each person. Every person also has the role "everyone".
 [people]
 {people}
-# A machine asks in a person's name, or else it approves: ci = ["builders"]
+# The roles of each machine signer, for example: ci = ["builders"]
+# Under any one rule, a machine signer can either make requests on behalf of a
+# person or approve requests, but not both.
 [machines]
 {machines}
-# So many of these people can change everything in this file.
+# The policy administrators. Any change to this policy must be signed by as
+# many of them as the threshold specifies.
 [root]
 members = {root}
 threshold = {root_threshold}
 
-# So many agents must have checked the log before anything is published.
-# Without members, the agent of every person is a witness.
+# Before a bundle is published, this many agents must verify and cosign the log.
+# If "members" is omitted, the agent of every person is a witness.
 [witnesses]
 {witnesses}
 threshold = {witness_threshold}
 
-# One rule for each action and product.
-#   action            release, revoke; or for a while break-glass, hold
-#   quorum            so many of each role approve; nobody fills two seats
-#   requesters        the roles that may ask; left out, everyone
-#   requester_counts  whether whoever asks may also approve; left out, false
-#   veto              the roles in which one rejection ends a request
-#   checks            what approvers must state: {{ security = ["scan"] }}
-#   waivable          the checks that a request may waive
-#   duration          of a break-glass or hold; at most "14d"
+# The approval rules. A product can have one rule for each action.
+#   action            release, revoke, break-glass (a temporary emergency
+#                     release), or hold (a temporary suspension of a release)
+#   products          The products that the rule applies to
+#   quorum            The number of approvals required from each role. A person
+#                     who has several roles counts only once.
+#   requesters        The roles that may make a request (default: everyone)
+#   requester_counts  Whether the requester may also approve (default: false)
+#   veto              The roles in which a single rejection ends the request
+#   checks            The checks that a role's approvers must confirm, for
+#                     example: {{ security = ["scan"] }}
+#   waivable          The checks that a request may waive
+#   duration          How long a break-glass release or hold lasts (up to "14d")
 {rules}
-# A release key signs approved releases of its products for gpg, cosign and
-# others.  `quorumseal release-key create` makes one, and writes its lines.
+# A release key signs approved releases for tools such as GPG and cosign. To
+# create a key and its entry for this file, run "quorumseal release-key create".
 {release_keys}
-# What the coordinator enforces.  Times are like "10m", "12h" and "3d";
-# a deadline may also be in business days or hours, like "3bd" and "8bh".
+# Settings that the coordinator enforces. Write durations like "10m", "12h", or
+# "3d". The deadline can also use business days or hours, like "3bd" or "8bh".
 [settings]
 deadline = {deadline}
 max_extensions = {settings.max_extensions}
-# Roles that are invited one after another.
+# To ask roles for their approval one after another, list them here in order.
 approval_order = {turns}
-# A break-glass waits so long for a veto, and then needs a report.
+# How long an approved break-glass release waits for a possible veto.
 veto_window = {veto_window}
+# How soon after a break-glass release its incident report is due.
 report_within = {report_within}
 break_glass_per_quarter = {settings.break_glass_per_quarter}
 
-# Where provenance must say that a product was built from:
+# The source repository that each product's build provenance must name:
 # widget = "github.com/acme/widget"
 [sources]
 {sources}
-# A pipeline's job may ask for a release by its forge's token, when somebody
-# pushes the tag vVERSION.  The coordinator has the key of its machine.
+# A CI job can request a release when someone pushes the tag vVERSION. The job
+# authenticates with a token from its CI provider, and the coordinator signs the
+# request with the key of the job's machine signer.
 # [jobs.widget]
 # machine = "pipelines"
 # provider = "github"
@@ -77,24 +87,25 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # repository = "github.com/acme/widget"
 # repository_id = "456789"
 # workflow = ".github/workflows/release.yml"
-# Who may push it, by the numbers of their accounts:
+# The people who may push that tag, with their numeric account IDs:
 # [accounts."github.com"]
 # alice = "583231"
 {jobs}
-# Business time.  A zone is like "Europe/Berlin", a holiday like "2027-01-01".
+# The business hours that are used to calculate deadlines. Write the time zone
+# like "Europe/Berlin", and holidays like "2027-01-01".
 [calendar]
 {calendar}"""
+_DEMO: Final = "# One person has all the keys of a demo, so verify rejects its releases.\ndemo = true\n"
 
 
 def write_policy_config(config: PolicyConfig) -> str:
+    """Return the text of a commented ``policy.toml`` file for a configuration."""
     settings = config.settings
     return _FILE.format(
         organisation=_toml(config.organisation),
         expires=_expires(config.expires),
         without_keys=_toml(config.without_keys),
-        demo="# One person has all the keys, so verify refuses its releases.\ndemo = true\n"
-        if settings.drill
-        else "",
+        demo=_DEMO if settings.drill else "",
         people=_lines(sorted(config.people.items())),
         machines=_lines(sorted(config.machines.items())),
         root=_toml(config.root),
@@ -117,6 +128,7 @@ def write_policy_config(config: PolicyConfig) -> str:
 
 
 def write_release_key(listed: ReleaseKey) -> str:
+    """Return the ``[[release_key]]`` table that lists a release key in ``policy.toml``."""
     key = load_key(listed.key)
     fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
     return f"[[release_key]]\n{_lines(fields)}"
@@ -162,11 +174,11 @@ def _pair(name: str, value: object) -> str:
 
 
 def _key(name: str) -> str:
-    """A dot in a bare key would begin a table."""
+    """Quote a TOML key if it contains a dot, which would otherwise start a nested table."""
     return _toml(name) if "." in name else name
 
 
 def _toml(value: object) -> str:
     if isinstance(value, Mapping):
-        return "{ " + ", ".join(_pair(name, each) for name, each in value.items()) + " }"
+        return "{ " + ", ".join(_pair(name, item) for name, item in value.items()) + " }"
     return json.dumps(sorted(value) if isinstance(value, Set) else value)

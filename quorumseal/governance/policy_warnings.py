@@ -1,112 +1,93 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a policy that works is still short of, and what one lost key would cost."""
+"""Finds weak points in a valid policy, such as a person without whom nothing can be released.
+
+These warnings never prevent signing. Policies that cannot work at all are rejected by ``satisfiability``.
+"""
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
-from quorumseal.governance.eligible_approvers import asking_in_vain, can_be_filled, indispensable, rules_for
-from quorumseal.governance.policy_config import witness_owner
+from quorumseal.governance.eligible_approvers import (
+    can_reach_quorum,
+    indispensable,
+    requesters_needed_to_approve,
+    rules_for,
+)
+from quorumseal.governance.facts import PolicyNotice, notice
+from quorumseal.governance.policy_config import witnesses_of
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.policy_text.formatting import all_of, expiry_text
-from quorumseal.terminal.formatting import count_text, names_text
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
+"""How long before a policy expires the warnings about its expiry begin."""
 
 
-def advise(root: Root, policy: Policy, *, at: datetime) -> list[str]:
-    """Return sentences without full stops, the gravest first."""
-    found = [
-        *_expiry(policy, at),
-        *_root(root, policy),
-        *_rules(policy),
-        *_break_glasses(policy),
-        *_witnesses(policy),
+def find_warnings(root: Root, policy: Policy, *, at: datetime) -> list[PolicyNotice]:
+    """Return the warnings about a policy without duplicates, starting with the most serious."""
+    warnings = [
+        *([notice("expires_soon", expires=policy.expires)] if policy.expires - at <= RENEWAL_NOTICE else []),
+        *_administrator_warnings(root, policy),
+        *_rule_warnings(policy),
+        *_break_glass_warnings(policy),
     ]
-    return list(dict.fromkeys(found))
+    if len(policy.log.witnesses) == policy.log.threshold:
+        warnings.append(notice("every_witness_required", names=witnesses_of(policy).names))
+    return [warning for index, warning in enumerate(warnings) if warning not in warnings[:index]]
 
 
-def cost_of_lost_key(root: Root) -> str:
-    if stuck := _irreplaceable(root):
-        return f"of {all_of(stuck, 'or')} can never be replaced, and nothing can change again"
-    return "is blocked by its owner or any 2, and replaced by the root"
+def irreplaceable_administrators(root: Root) -> list[str]:
+    """Return the administrators who have a single key, without which the policy could never change again."""
+    with_keys = [signer for signer in root.signers if signer.keys]
+    are_all_required = len(with_keys) <= count_seats(root.quorum)
+    return [signer.name for signer in with_keys if are_all_required and len(signer.keys) == 1]
 
 
-def _irreplaceable(root: Root) -> list[str]:
-    """Return the members whose only key the root cannot do without."""
-    able = [signer for signer in root.signers if signer.keys]
-    return (
-        [signer.name for signer in able if len(signer.keys) == 1]
-        if len(able) <= count_seats(root.quorum)
-        else []
-    )
-
-
-def _expiry(policy: Policy, at: datetime) -> Iterator[str]:
-    if policy.expires - at <= RENEWAL_NOTICE:
-        when = expiry_text(policy.expires)
-        yield f"Nothing is released from {when} on, unless the policy is renewed: policy edit --renew"
-
-
-def _root(root: Root, policy: Policy) -> Iterator[str]:
+def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice]:
     threshold = count_seats(root.quorum)
     members = {signer.name for signer in root.signers}
     if threshold == 1:
-        yield "One member of the root can change everything, and so can a thief of that key"
-    if stuck := _irreplaceable(root):
-        yield f"The root needs {all_of(stuck)}, so each should add a spare key: key rotate --spare"
+        yield notice("single_administrator")
+    if names := irreplaceable_administrators(root):
+        yield notice("no_spare_keys", names=names)
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
-        by_role = members_by_role(
-            {signer.name: signer.roles for signer in policy.signers if signer.name in members}
-        )
-        for role, names in by_role.items():
+        roles_of = {signer.name: signer.roles for signer in policy.signers if signer.name in members}
+        for role, names in members_by_role(roles_of).items():
             if threshold <= len(names) < len(members):
-                yield f"Those in {role} can change everything without any other role"
+                yield notice("one_role_administers", role=role)
     largest = max((count_seats(rule.quorum) for rule in policy.rules), default=0)
     if threshold < min(largest, len(members) - 1):
-        yield f"{threshold} of the root can lower a rule that needs {largest}"
+        yield notice("low_administrator_threshold", threshold=threshold, approvals=largest)
 
 
-def _rules(policy: Policy) -> Iterator[str]:
-    able = [signer for signer in policy.signers if signer.keys]
+def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
+    with_keys = [signer for signer in policy.signers if signer.keys]
     for rule in policy.rules:
-        if not can_be_filled(rule, able):
-            yield f"Too few have keys for a {rule.action} of {_products(rule)}"
-        elif in_vain := asking_in_vain(rule, able):
-            who = all_of(in_vain, "or")
-            yield f"If {who} asks for a {rule.action} of {_products(rule)}, too few are left to approve"
-        elif rule.action is Action.RELEASE and (needed := indispensable(rule, able)):
-            yield f"Without {all_of(needed, 'or')}, {_products(rule)} cannot be released"
+        if not can_reach_quorum(rule, with_keys):
+            yield notice("too_few_keys", rule=rule)
+        elif names := requesters_needed_to_approve(rule, with_keys):
+            yield notice("requester_needed", names=names, rule=rule)
+        elif rule.action is Action.RELEASE and (names := indispensable(rule, with_keys)):
+            yield notice("indispensable_approvers", names=names, products=rule.products)
     for rule in rules_for(Action.RELEASE, policy.rules):
-        if lasting := {
-            product for product in rule.products if policy.find_rule(Action.REVOKE, product) is None
-        }:
-            yield f"No release of {names_text(sorted(lasting), 'or')} can be revoked: no rule says how"
+        if products := {name for name in rule.products if policy.find_rule(Action.REVOKE, name) is None}:
+            yield notice("no_revoke_rule", products=products)
 
 
-def _break_glasses(policy: Policy) -> Iterator[str]:
+def _break_glass_warnings(policy: Policy) -> Iterator[PolicyNotice]:
     for rule in rules_for(Action.BREAK_GLASS, policy.rules):
-        for full in (
-            each for each in rules_for(Action.RELEASE, policy.rules) if each.products & rule.products
-        ):
-            if _people_needed(rule) >= _people_needed(full):
-                people = count_text(count_seats(rule.quorum), "person", "people")
-                yield f"Break-glass needs {people}, no fewer than a release"
-            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(full.quorum):
-                yield f"People of one role can release {_products(rule)} by break-glass"
+        for regular in rules_for(Action.RELEASE, policy.rules):
+            if not regular.products & rule.products:
+                continue
+            if _people_needed(rule) >= _people_needed(regular):
+                yield notice("break_glass_no_easier", approvals=count_seats(rule.quorum))
+            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(
+                regular.quorum
+            ):
+                yield notice("break_glass_by_one_role", products=rule.products)
 
 
 def _people_needed(rule: Rule) -> int:
+    """Count the approvers, plus the requester if the requester cannot be an approver."""
     return count_seats(rule.quorum) + (not rule.requester_counts)
-
-
-def _witnesses(policy: Policy) -> Iterator[str]:
-    if len(policy.log.witnesses) == policy.log.threshold:
-        names = all_of((witness_owner(witness.name) for witness in policy.log.witnesses), "or")
-        yield f"Nothing is published while the agent of {names} is off"
-
-
-def _products(rule: Rule) -> str:
-    return names_text(sorted(rule.products), "or", limit=3)

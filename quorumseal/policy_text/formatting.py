@@ -1,32 +1,44 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts of a policy in words.  Nothing is cut short: whoever is not shown could be anybody."""
+"""Describes the parts of a policy, such as keys and rules, and fills in sentence templates with them.
 
-from collections.abc import Iterable, Sequence, Set
+Lists of signers are never abbreviated, because an attacker could hide a name in the omitted part.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from datetime import datetime, time, timedelta
-from typing import Final
+from string import Formatter
+from typing import Any, Final
 
+from quorumseal.governance.facts import PolicyFact
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import ANYBODY, EVERYONE
-from quorumseal.governance.policy_context import Owners
-from quorumseal.kernel.policy import Root, Rule
+from quorumseal.governance.policy_config import EVERYONE, SignerThreshold, administrators_of
+from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
-from quorumseal.kernel.signers import Key, load_key
+from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
-from quorumseal.rules.policy_settings import CiAccount, SourceRepository, TrustedCiJob
+from quorumseal.rules.policy_settings import CiAccount, KeyShareHolders, SourceRepository, TrustedCiJob
 from quorumseal.rules.state import LogState
+from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, duration_text, time_text
-from quorumseal.terminal.untrusted_text import visible
+from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 _WORKING_WEEK: Final = BusinessCalendar().days
+_ACTION_NOUNS: Final = {Action.REVOKE: "revocation", Action.BREAK_GLASS: "break-glass release"}
+_TEMPORARY_EFFECTS: Final = {
+    Action.BREAK_GLASS: "An emergency release that expires after {} unless it gets the regular approvals.",
+    Action.HOLD: "Suspends a release for {}.",
+}
 
 
 def all_of(names: Iterable[str], joint: str = "and") -> str:
+    """Join names into a list that is never abbreviated. A set is sorted first."""
     listed = sorted(names) if isinstance(names, Set) else list(names)
     return names_text(listed, joint, limit=len(listed))
 
 
 def key_text(key: Key) -> str:
+    """Return a key's fingerprint, with a note if it is a passkey, a security key, or unusable."""
     if load_key(key) is None:
         return f"{key.id} (unusable: {visible(f'{key.scheme} {key.application}')})"
     if key.is_passkey:
@@ -34,87 +46,138 @@ def key_text(key: Key) -> str:
     return fingerprint(key) + (" (security key)" if key.application else "")
 
 
-def release_key_text(key: Key, products: Set[str]) -> str:
-    alike = "; to them, whoever can release one of these can release all" if len(products) > 1 else ""
-    return f"{key_text(key)} signs {all_of(products) if products else 'nothing'} for other tools{alike}"
+def release_key_text(listed: ReleaseKey) -> str:
+    """Describe which products a release key signs, with a warning if it signs more than one."""
+    text = f"{key_text(listed.key)} signs {all_of(listed.products or ['nothing'])} for other tools."
+    warning = " To those tools, whoever can release one of these products can release all of them."
+    return text + warning if len(listed.products) > 1 else text
 
 
-def former_key_text(key_id: str, owners: Owners) -> str:
-    """A policy names a revoked key only by its id, which nobody has seen before."""
-    if key_id not in owners:
-        return f"{key_id} (never listed)"
-    name, key = owners[key_id]
-    return f"{fingerprint(key)} of {name}"
+def former_key_text(key: tuple[str, Key] | str) -> str:
+    """Describe a revoked key, given either its owner and the key, or only its ID if it was never listed."""
+    return f"{key} (never listed)" if isinstance(key, str) else f"{fingerprint(key[1])} of {key[0]}"
 
 
 def format_verification_code(digest: str) -> str:
-    """Return what people read to each other.  It is whole: a coordinator could make two halves collide."""
+    """Format a digest in groups of four digits, for people to compare over a call.
+
+    The digest is not truncated, because a malicious coordinator could find a collision for a shorter code.
+    """
     digits = digest.partition(":")[2]
     return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
 
 
 def format_log_verification_code(state: LogState) -> str:
-    """Return the number of entries, and their tree.  That vouches for policy, root and history at once."""
+    """Format the log's size and Merkle root hash, which cover the policy, root of trust, and all history."""
     return f"{state.size}: {format_verification_code(f'sha256:{state.checkpoint.root.hex()}')}"
 
 
 def expiry_text(expires: datetime) -> str:
+    """Return the date, and also the time unless it is midnight."""
     return day_text(expires) if expires.time() == time() else time_text(expires)
 
 
 def quorum_text(quorum: Sequence[RoleRequirement]) -> str:
-    return all_of(map(_need_text, quorum))
+    """Return a phrase such as "any 2 people" or "1 approval each from engineering and security"."""
+    roles = [required.role for required in quorum]
+    if not any(required.checks for required in quorum):
+        if roles == [EVERYONE]:
+            return f"any {count_text(quorum[0].threshold, 'person', 'people')}"
+        if len(roles) > 1 and EVERYONE not in roles and all(required.threshold == 1 for required in quorum):
+            return f"1 approval each from {all_of(roles)}"
+    return all_of(map(_requirement_text, quorum))
 
 
-def _need_text(requirement: RoleRequirement) -> str:
-    people = count_text(requirement.threshold, "person", "people")
-    who = (
-        f"any {people}" if requirement.role == EVERYONE else f"{requirement.threshold} of {requirement.role}"
-    )
-    return f"{who} (checking {all_of(requirement.checks)})" if requirement.checks else who
+def _requirement_text(required: RoleRequirement) -> str:
+    role = "any person" if required.role == EVERYONE else required.role
+    checks = f" (with {_named(required.checks, 'check')})" if required.checks else ""
+    return f"{count_text(required.threshold, 'approval')} from {role}{checks}"
 
 
-def roles_text(roles: Set[str]) -> str:
-    """Return who has one of these roles."""
-    return all_of([ANYBODY] * (EVERYONE in roles) + sorted(roles - {EVERYONE}), "or")
+def _named(names: Set[str], noun: str) -> str:
+    """Return a phrase such as "the security role" or "the sbom and scan checks"."""
+    return f"the {all_of(names)} {noun}{'s' if len(names) > 1 else ''}"
+
+
+def _members_text(roles: Set[str]) -> str:
+    """Return the subject of a sentence about the members of any of the given roles."""
+    others = [f"the {role} role" for role in sorted(roles - {EVERYONE})]
+    text = all_of(["anyone"] * (EVERYONE in roles) + others, "or")
+    return text[0].upper() + text[1:]
 
 
 def rule_text(rule: Rule) -> str:
-    approves = "and also approve" if rule.requester_counts else "but not also approve"
-    parts = [
-        f"needs {quorum_text(rule.quorum)}",
-        *([f"lasts {duration_text(rule.lasts)}"] if rule.lasts else []),
-        f"{roles_text(rule.requesters)} may ask, {approves}",
-        *([f"{roles_text(rule.veto)} can veto"] if rule.veto else []),
-        *([f"{all_of(rule.waivable)} may be waived"] if rule.waivable else []),
+    """Describe every field of a rule in complete sentences, except for its action and products."""
+    requester = "can" if rule.requester_counts else "cannot"
+    sentences = [
+        rule.lasts and _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)),
+        f"Requires {quorum_text(rule.quorum)}. The requester {requester} be one of the approvers.",
+        f"{_members_text(rule.requesters)} can request it.",
+        rule.veto and f"{_members_text(rule.veto)} can veto it.",
+        rule.waivable and f"A request can waive {_named(rule.waivable, 'check')}.",
     ]
-    return "; ".join(parts)
+    return " ".join(sentence for sentence in sentences if isinstance(sentence, str))
+
+
+def _request_text(rule: Rule) -> str:
+    """Return a phrase such as "a revocation of gadget or widget"."""
+    return f"a {_ACTION_NOUNS.get(rule.action, rule.action)} of {names_text(sorted(rule.products), 'or')}"
+
+
+def _signer_text(signer: Signer) -> str:
+    """Return a phrase such as "a signer with the security role"."""
+    implicit = set() if signer.machine else {EVERYONE}
+    roles = _named(signer.roles - implicit, "role") if signer.roles - implicit else "no role"
+    exception = "" if implicit <= signer.roles else f" (excluded from the {EVERYONE} role)"
+    return f"a {'machine signer' if signer.machine else 'signer'} with {roles}{exception}"
 
 
 def root_text(root: Root) -> str:
-    """Return ``any 2 of alice, bob and carol``."""
-    return all_of(
-        some_of(
-            requirement.threshold,
-            [signer.name for signer in root.signers if requirement.role in signer.roles],
+    """Return who can change the policy, such as "any 2 of alice, bob, and carol"."""
+    return all_of(map(threshold_text, administrators_of(root)))
+
+
+def threshold_text(group: SignerThreshold) -> str:
+    """Return a phrase such as "any 2 of alice, bob, and carol" or "alice and bob together"."""
+    if group.threshold == len(group.names):
+        return all_of(group.names) + (" together" if group.threshold > 1 else " alone")
+    return f"any {group.threshold} of {all_of(group.names)}"
+
+
+def awaited_text(groups: Iterable[SignerThreshold]) -> str:
+    """Return the words that follow "waiting for", such as "bob or carol", given the missing signatures."""
+
+    def group_text(group: SignerThreshold) -> str:
+        if group.threshold == len(group.names):
+            return all_of(group.names)
+        return (
+            all_of(group.names, "or")
+            if group.threshold == 1
+            else f"{group.threshold} of {all_of(group.names)}"
         )
-        for requirement in root.quorum
-    )
+
+    return ", and for ".join(sorted(map(group_text, groups)))
 
 
-def some_of(threshold: int, names: Sequence[str]) -> str:
-    if threshold == len(names):
-        return all_of(names) + (" together" if threshold > 1 else " alone")
-    return f"any {threshold} of {all_of(names)}"
+def holders_text(holders: KeyShareHolders | None) -> str:
+    """Return a clause that says whose agents can sign with the threshold release key."""
+    if holders is None:
+        return "there is no threshold key"
+    text = f"{holders.needed} of the agents of {all_of(holders.names)} can sign with the threshold key"
+    if holders.one_administrator:
+        text += f" (one person administers the computers of {all_of(holders.one_administrator)})"
+    return text
 
 
 def span_text(span: timedelta | BusinessDuration) -> str:
+    """Return a duration such as "3 days" or "3 business days"."""
     if isinstance(span, timedelta):
         return duration_text(span)
     return count_text(span.count, "business day" if span.in_days else "business hour")
 
 
 def calendar_text(calendar: BusinessCalendar) -> str:
+    """Return business hours such as "Mon-Fri 09:00-17:00 UTC", followed by any holidays."""
     days = (
         "Mon-Fri" if calendar.days == _WORKING_WEEK else ", ".join(day[:3].title() for day in calendar.days)
     )
@@ -124,15 +187,70 @@ def calendar_text(calendar: BusinessCalendar) -> str:
 
 
 def source_text(source: SourceRepository) -> str:
-    return f"{source.product} is built from {source.repository}"
+    return f"{source.product} must be built from {source.repository}"
 
 
-def job_text(job: TrustedCiJob) -> str:
+def ci_text(item: TrustedCiJob | CiAccount) -> str:
+    """Describe a trusted CI job, or the CI provider account of a person who may trigger it."""
+    if isinstance(item, CiAccount):
+        return f"{item.name} has the account ID {item.number} at {item.host}"
     return (
-        f"{job.workflow} of {job.repository} (number {job.repository_id}) asks for {job.product} through "
-        f"{job.machine}, on the word of {job.issuer} ({job.forge})"
+        f"{item.workflow} in {item.repository} (repository ID {item.repository_id}) can request releases of "
+        f"{item.product} through {item.machine}, with a token from {item.issuer} ({item.forge})"
     )
 
 
-def account_text(account: CiAccount) -> str:
-    return f"{account.name} is number {account.number} at {account.host}"
+def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:
+    return all_of(
+        {
+            key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
+            for key, *rest in enrollments
+        }
+    )
+
+
+_FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
+    "and": all_of,
+    "or": lambda names: all_of(names, "or"),
+    "products": lambda products: names_text(sorted(products), "or", limit=3),
+    "releases": lambda releases: names_text(releases, limit=20),
+    "order": lambda roles: ", then ".join(roles) or "no fixed order",
+    "people": lambda count: count_text(count, "person", "people"),
+    "action": lambda action: _ACTION_NOUNS.get(action, str(action)),
+    "on_off": lambda is_on: "on" if is_on else "off",
+    "untrusted": visible,
+    "quoted": shell_quote,
+    "settings_error": lambda problem: describe_settings_error(*problem),
+    "time": time_text,
+    "expiry": expiry_text,
+    "span": span_text,
+    "calendar": calendar_text,
+    "fingerprint": fingerprint,
+    "key": key_text,
+    "former_key": former_key_text,
+    "release_key": release_key_text,
+    "enrollments": _enrollments_text,
+    "signer": _signer_text,
+    "threshold": threshold_text,
+    "thresholds": lambda groups: all_of(map(threshold_text, groups)),
+    "holders": holders_text,
+    "rule": rule_text,
+    "request": _request_text,
+    "sources": lambda sources: all_of(map(source_text, sources)) if sources else "none",
+    "ci": ci_text,
+}
+"""The formats that a template can select after a colon, as in ``{names:or}`` or ``{key:fingerprint}``."""
+
+
+class _FactFormatter(Formatter):
+    def format_field(self, value: object, format_spec: str) -> str:
+        return _FORMATS[format_spec](value) if format_spec in _FORMATS else format(value, format_spec)
+
+
+def fill_template(template: str, facts: Mapping[str, PolicyFact]) -> str:
+    """Insert facts into a template, like ``str.format`` but with the additional formats in ``_FORMATS``.
+
+    A fact without a format is inserted unchanged, which is safe only for numbers and validated names. Other
+    text needs the format ``untrusted`` or ``quoted``, which escapes control characters.
+    """
+    return _FactFormatter().vformat(template, (), facts)

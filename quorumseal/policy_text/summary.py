@@ -1,68 +1,72 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A root and a policy in words: all that gives anybody power."""
+"""Summarizes a root of trust and a policy as a table that covers everything that grants authority."""
 
 from collections.abc import Iterator, Set
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
-from quorumseal.governance.key_share_holders import holders_text
-from quorumseal.governance.policy_config import EVERYONE, witness_owner
+from quorumseal.governance.policy_config import EVERYONE, witnesses_of
 from quorumseal.governance.policy_context import Owners
-from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.governance.policy_warnings import irreplaceable_administrators
+from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
-from quorumseal.policy_text.formatting import (
-    account_text,
-    all_of,
-    calendar_text,
-    former_key_text,
-    job_text,
-    key_text,
-    release_key_text,
-    root_text,
-    rule_text,
-    some_of,
-    source_text,
-    span_text,
-)
+from quorumseal.policy_text import formatting
+from quorumseal.policy_text.formatting import all_of, ci_text, key_text, rule_text, span_text
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.times import duration_text
 
 Line: TypeAlias = tuple[str, str]
-"""A label and its text."""
-
-_MEANINGS: Final = {
-    Action.BREAK_GLASS: "is a release in an emergency, which lapses unless the usual approvals follow; ",
-    Action.HOLD: "is a revocation that lapses; ",
-}
-_WITNESSING: Final = (
-    "must check the log before anything is published, so that the coordinator cannot rewrite it; "
-    "their agents do that for them"
-)
+"""A row of the summary: a label and its text."""
 
 
 def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
-    """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
-    settings = settings_of(policy)
-    holders = None if isinstance(settings, Unreadable) else settings.holders
-    witnesses = [witness_owner(witness.name) for witness in policy.log.witnesses]
+    """Return the summary of a policy.
+
+    The summary omits the expiry, which callers put in their heading, and the keys of people, who each check
+    their own keys. The keys of machine signers are included unless ``with_keys`` is false.
+    """
     return [
-        ("people", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
+        ("People", ", ".join(_signer_text(signer) for signer in policy.signers if not signer.machine)),
         *(
-            ("machine", _machine_text(signer, policy) if with_keys else _signer_text(signer))
+            ("Machine signer", _machine_text(signer, policy) if with_keys else _signer_text(signer))
             for signer in policy.signers
             if signer.machine
         ),
-        *_rules(policy),
-        *_settings(settings),
-        *(("release key", release_key_text(key.key, key.products)) for key in policy.release_keys),
-        *([("holders", holders_text(holders))] if holders else []),
-        ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
-        ("root", f"{root_text(root)} can change everything"),
+        *_describe_rules(policy),
+        *describe_settings(root, policy),
     ]
 
 
+def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
+    """Yield the rows of the summary that follow the signers and the rules."""
+    settings = settings_of(policy)
+    if isinstance(settings, Unreadable):
+        yield "Settings", "This version cannot read the settings. Upgrade Quorumseal to see the whole policy."
+    else:
+        yield from _describe_readable_settings(settings)
+    yield from (("Release key", formatting.release_key_text(listed)) for listed in policy.release_keys)
+    if isinstance(settings, PolicySettings) and settings.holders:
+        yield "Key shares", f"{formatting.holders_text(settings.holders)}."
+    witnesses = witnesses_of(policy)
+    agents = f"the agent of {all_of(witnesses.names, 'or')}"
+    if witnesses.threshold != 1:
+        agents = f"the agents of {formatting.threshold_text(witnesses)}"
+    purpose = "This prevents the coordinator from rewriting the log unnoticed."
+    yield "Witnesses", f"Before a bundle is published, {agents} must verify and cosign the log. {purpose}"
+    yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
+
+
+def lost_key_text(root: Root) -> str:
+    """Explain what happens when a signer loses a key."""
+    if names := irreplaceable_administrators(root):
+        owner = all_of(names, "or")
+        return f"If {owner} loses their key, it cannot be replaced, and the policy can never change."
+    return "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
+
+
 def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
+    """Return a row for every signing key, agent key, and revoked key, and for the log's key."""
+
     def text_of(key: Key) -> str:
         return key_text(key) + (" (blocked)" if key.id in blocked else "")
 
@@ -70,7 +74,7 @@ def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
         *((signer.name, text_of(key)) for signer in policy.signers for key in signer.keys),
         *((f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
-        *(("revoked", former_key_text(revoked_key.id, owners)) for revoked_key in policy.revoked_keys),
+        *(("revoked", formatting.former_key_text(owners.get(key.id, key.id))) for key in policy.revoked_keys),
     ]
 
 
@@ -81,33 +85,34 @@ def _signer_text(signer: Signer) -> str:
 
 
 def _machine_text(machine: Signer, policy: Policy) -> str:
-    """Nobody calls a machine to compare the code, so its key and that of its agent are shown."""
+    """Describe a machine signer with its keys, because it cannot compare a verification code over a call."""
     agents = (agent.key for agent in agent_keys_of(policy) if agent.name == machine.name)
     return " ".join([_signer_text(machine), *map(key_text, (*machine.keys, *agents))])
 
 
-def _rules(policy: Policy) -> Iterator[Line]:
+def _describe_rules(policy: Policy) -> Iterator[Line]:
     for products in dict.fromkeys(rule.products for rule in policy.rules):
-        yield "products", all_of(products)
-        yield from (
-            (f"  {rule.action}", _MEANINGS.get(rule.action, "") + rule_text(rule))
-            for rule in policy.rules
-            if rule.products == products
-        )
+        yield "Rules for", all_of(products)
+        rules = (rule for rule in policy.rules if rule.products == products)
+        yield from ((f"  {rule.action.capitalize()}", rule_text(rule)) for rule in rules)
 
 
-def _settings(settings: PolicySettings | Unreadable) -> Iterator[Line]:
-    if isinstance(settings, Unreadable):
-        yield "settings", "This version cannot read them. Upgrade Quorumseal to see the whole policy."
-        return
-    extensions = count_text(settings.max_extensions, "extension")
-    yield "deadline", f"{span_text(settings.deadline)} ({calendar_text(settings.calendar)}); {extensions}"
+def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
+    hours, extensions = (
+        formatting.calendar_text(settings.calendar),
+        count_text(settings.max_extensions, "extension"),
+    )
+    yield "Deadline", f"{span_text(settings.deadline)} ({hours}), with up to {extensions}."
     if settings.turns:
-        yield "invited", ", then ".join(settings.turns)
-    veto, report = duration_text(settings.veto_window), duration_text(settings.report_within)
-    yield "break-glasses", f"{settings.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
-    yield from (("source", source_text(source)) for source in settings.sources or ())
-    yield from (("job", job_text(job)) for job in settings.jobs or ())
-    yield from (("account", account_text(account)) for account in settings.accounts or ())
+        yield "Approval order", ", then ".join(settings.turns)
+    emergencies = (
+        f"At most {count_text(settings.break_glass_per_quarter, 'break-glass release')} per quarter. "
+        f"Each has a veto window of {span_text(settings.veto_window)} and requires an incident report "
+        f"within {span_text(settings.report_within)}."
+    )
+    yield "Emergencies", emergencies
+    yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())
+    yield from (("CI job", f"{ci_text(job)}.") for job in settings.jobs or ())
+    yield from (("CI account", f"{ci_text(account)}.") for account in settings.accounts or ())
     if settings.drill:
-        yield "demo", "one person has all the keys, so verify refuses its releases"
+        yield "Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'

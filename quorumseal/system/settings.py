@@ -13,7 +13,8 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
-from quorumseal.toml_settings import describe_settings_error, parse_toml
+from quorumseal.terminal.error_screen import describe_settings_error
+from quorumseal.toml_settings import parse_toml
 
 _MAX_SETTINGS_BYTES: Final = 1 << 20
 
@@ -58,4 +59,6 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
 
 def _settings_error(file: Path, error: FormatError) -> UserFacingError:
     next_step = "Correct the file. If it was written for a newer version of Quorumseal, install that version."
-    return UserFacingError("usage.settings", describe_settings_error(str(file), error), next_step)
+    return UserFacingError(
+        "usage.settings", describe_settings_error(str(file), str(error.facts["detail"])), next_step
+    )

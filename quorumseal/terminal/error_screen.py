@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fills in error message templates, and prints the error that ends a failed command."""
 
+import re
 import sys
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -61,3 +62,13 @@ def draw_error(error: UserFacingError) -> None:
     screen.add(f"{error.next_step} [{error.code}]")
     if error.command:
         screen.command("", error.command)
+
+
+def describe_settings_error(file_name: str, detail: str) -> str:
+    """Return a sentence that names the settings file and the invalid key, escaped for a terminal.
+
+    A path such as ``document.rule[0].quorum`` is shown as ``rule 1, quorum``.
+    """
+    detail = re.sub(r"^document(\.|(?=\[))", "", detail)
+    detail = re.sub(r"^rule\[(\d+)\]\.?", lambda match: f"rule {int(match[1]) + 1}, ", detail)
+    return f"{shell_quote(file_name)} has an error: {visible(detail)}"

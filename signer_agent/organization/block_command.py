@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal key block``."""
+"""Implements ``quorumseal key block``, which makes the coordinator reject lost or stolen keys.
+
+A block takes effect immediately, but only at the coordinator. Users who verify releases continue to trust the
+keys until the administrators sign a policy that revokes them.
+"""
 
 from argparse import ArgumentParser
 from collections.abc import Sequence
@@ -21,15 +25,18 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organization.screens import CARRY, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 from signer_agent.signing.text_attachments import read_text
 
 ABOUT = """\
-Have the coordinator refuse somebody's keys at once. It takes their owner, or
-two people; the second gets an invitation for the owner's new machine.
+Block a signer's keys, so that the coordinator rejects them immediately.
 
-Consumers trust the keys until the root revokes them: policy sign."""
+A block requires either the keys' owner or any two people. The second person
+receives an invitation for the owner's new computer.
+
+Your users continue to trust the keys until the policy administrators revoke
+them with "quorumseal policy sign"."""
 
 
 class Options(AgentOptions, YesOption):
@@ -41,9 +48,11 @@ class Options(AgentOptions, YesOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("name", metavar="NAME", help="whose keys")
-    parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this one")
-    parser.add_argument("--reason", type=read_text, metavar="TEXT", help="what happened")
+    parser.add_argument("name", metavar="NAME", help="the signer whose keys to block")
+    parser.add_argument(
+        "--key", action="append", default=[], metavar="FINGERPRINT", help="block only this key"
+    )
+    parser.add_argument("--reason", type=read_text, metavar="TEXT", help="why the keys must be blocked")
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -53,49 +62,58 @@ def run(options: Options) -> int:
     with open_agent(options) as agent:
         state = agent.sync()
         keys = _choose_keys(agent, state, name, options.key)
-        line, is_claimed = None, False
+        invitation, is_locked_out = None, False
         if keys:
-            line, is_claimed = _block(agent, screen, name, keys, options.reason, yes=options.yes)
-        is_blocked = is_claimed or {key.id for key in keys} <= agent.state.blocked
+            invitation, is_locked_out = _block(agent, screen, name, keys, options.reason, yes=options.yes)
+        is_blocked = is_locked_out or {key.id for key in keys} <= agent.state.blocked
         if options.json:
-            named = list(map(fingerprint, keys))
-            print_json({"done": True, "blocked": is_blocked, "keys": named, "invitation": line})
+            fingerprints = list(map(fingerprint, keys))
+            print_json({"done": True, "blocked": is_blocked, "keys": fingerprints, "invitation": invitation})
         elif not keys:
-            screen.say(Severity.PROVED, f"The policy lists no key of {name} any more.")
-            screen.command("To see what is revoked:", agent.home.command("policy show --keys"))
+            screen.say(Severity.PROVED, f"The policy no longer lists any keys for {name}.")
+            screen.command("To see the revoked keys:", agent.home.command("policy show --keys"))
         elif is_blocked:
-            _draw_blocked(agent, screen, name, line, Severity.CLAIM if is_claimed else Severity.PROVED)
-        elif agent.is_air_gapped:
-            screen.say(Severity.WAITING, f"You signed. {CARRY}")
-        else:
-            narrowed = "".join(f" --key {each}" for each in options.key)
-            screen.say(
-                Severity.WAITING, f"You signed. To block all these keys of {name} takes a second person."
+            _draw_blocked(
+                agent, screen, name, invitation, Severity.CLAIM if is_locked_out else Severity.PROVED
             )
-            screen.command("They run:", f"quorumseal key block {name}{narrowed}")
+        elif agent.is_air_gapped:
+            screen.say(Severity.WAITING, f"You signed the block. {TRANSFER_HINT}")
+        else:
+            key_options = "".join(f" --key {selected}" for selected in options.key)
+            screen.say(
+                Severity.WAITING, f"You signed, but blocking these keys of {name} needs a second person."
+            )
+            screen.command("Ask a colleague to run:", f"quorumseal key block {name}{key_options}")
     return ExitCode.DONE
 
 
-def _choose_keys(agent: Agent, state: LogState, name: str, chosen: Sequence[str]) -> list[Key]:
+def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[str]) -> list[Key]:
+    """Return the signer's keys that have the ``selected`` fingerprints, or all keys if none is given."""
     listed = {fingerprint(key): key for key in keyring_of(state.policy).keys_of(name)}
     known = {signer.name for signer in state.policy.signers}
     command = agent.home.command("policy show --keys")
     if name not in known and all(owner != name for owner, _ in owners_in(agent.history).values()):
+        reason = f"No policy has ever listed a signer named {shell_quote(name)}"
         raise UserFacingError(
-            "key.unknown", f"No policy has listed {shell_quote(name)}", "See who is there:", command=command
+            "key.unknown", reason, "To list the signers and their keys, run:", command=command
         )
-    if unknown := set(chosen) - listed.keys():
-        reason = f"The policy lists no key {shell_quote(min(unknown))} for {name}"
-        raise UserFacingError("key.unknown", reason, "See their keys:", command=command)
-    return [key for each, key in listed.items() if each in chosen or not chosen]
+    if unknown := set(selected) - listed.keys():
+        reason = f"The policy does not list the key {shell_quote(min(unknown))} for {name}"
+        raise UserFacingError("key.unknown", reason, "To list their keys, run:", command=command)
+    return [key for key_fingerprint, key in listed.items() if key_fingerprint in selected or not selected]
 
 
 def _block(
-    agent: Agent, screen: Screen, name: str, keys: list[Key], why: str | None, *, yes: bool
+    agent: Agent, screen: Screen, name: str, keys: list[Key], reason: str | None, *, yes: bool
 ) -> tuple[str | None, bool]:
-    """Return an invitation, if this block has made it count, and whether this agent is shut out."""
+    """Ask for confirmation, and then sign and send a block.
+
+    Returns:
+        An invitation for the owner's new computer if this block made the invitation valid, and whether the
+        coordinator now rejects this agent because the user blocked their own keys.
+    """
     state, ids = agent.state, frozenset(key.id for key in keys)
-    reasons = [attach(why.encode())] if why else []
+    reasons = [attach(reason.encode())] if reason else []
     invitation = None if name == agent.settings.name or agent.is_air_gapped else _invite(agent, name)
     block = KeyBlock(
         signer=agent.settings.name,
@@ -114,16 +132,19 @@ def _block(
         raise
     screen.say(Severity.WAITING, f"Block these keys of {name}? Only a new policy can unblock them.")
     agent_key = keyring_of(state.policy).agents.get(name)
-    screen.facts(("agent" if key == agent_key else "key", fingerprint(key)) for key in keys)
+    screen.facts(("Agent key" if key == agent_key else "Signing key", fingerprint(key)) for key in keys)
     left = [signer for signer in state.root.signers if {key.id for key in signer.keys} - ids - state.blocked]
     if len(left) < count_seats(state.root.quorum):
-        warning = "The root cannot do without them. If one is a spare key, name only the others with --key"
+        warning = (
+            "The administrators cannot change the policy without these keys. If one of the keys is a spare"
+            " that is still safe, use --key to block only the others."
+        )
         screen.say(Severity.WARNING, warning, indent=GAP)
     confirm(yes=yes)
     try:
         state = sign_and_send(agent, block, reasons)
     except QuorumsealError as error:
-        # Whoever has blocked their own agent cannot read the log that would show it.
+        # After blocking its own agent key, the agent can no longer read the log to confirm the block.
         if (error.code, name) == ("key.blocked", agent.settings.name):
             return None, True
         raise
@@ -144,19 +165,22 @@ def _invite(agent: Agent, name: str) -> Invitation:
 def _draw_blocked(
     agent: Agent, screen: Screen, name: str, invitation: str | None, severity: Severity
 ) -> None:
-    screen.say(severity, f"The keys of {name} are blocked. Consumers trust them until they are revoked.")
+    screen.say(severity, f"The keys of {name} are blocked. Your users trust them until they are revoked.")
     if invitation is None:
-        screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")
+        screen.command(
+            "To set up a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
+        )
     else:
         code = format_log_verification_code(agent.state).replace(" ", "")
         screen.command(
-            f"Give {name} this for a new machine, by no way that the thief can read or write:",
+            f"Give {name} this command to set up a new computer. Use a channel that the thief cannot read or"
+            f" write to, which may rule out {name}'s email and chat:",
             f"quorumseal join {shell_quote(invitation)} --code {code}",
         )
     screen.command(
-        "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT")
+        "To revoke a suspicious release:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT")
     )
     screen.command(
-        f"Then the root replaces the keys; TIME is when {name} last had them for sure:",
+        f"To replace the keys, the administrators run this with the last TIME when {name}'s keys were safe:",
         agent.home.command("policy sign --since TIME"),
     )

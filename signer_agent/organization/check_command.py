@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal policy check``."""
+"""Implements ``quorumseal policy check``, which previews a ``policy.toml`` file without signing anything."""
 
 from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
-from quorumseal.frozen import plain
-from quorumseal.governance.bootstrap import rehearse_founding
+from quorumseal.governance.bootstrap import preview_first_policy
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.policy_config import PolicyConfig
-from quorumseal.governance.policy_warnings import advise
+from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_checks import check_expiry
 from quorumseal.governance.review import review_change
+from quorumseal.policy_text.changes import changes_to_json
+from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
@@ -24,9 +25,10 @@ from signer_agent.organization.screens import draw_marked, draw_review, open_scr
 from signer_agent.signing.statements import now
 
 ABOUT = """\
-Say what a policy.toml would change, and what it lacks. Nothing is signed.
+Check a policy.toml file, and show its changes and warnings. Nothing is signed.
 
-Without a home of its organization, say what it would found."""
+If you have not joined the file's organization, this command shows the policy
+that a new organization would start with."""
 
 
 class Options(AgentOptions):
@@ -36,7 +38,7 @@ class Options(AgentOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE")
+    parser.add_argument("file", metavar="FILE", help="the policy.toml file to check")
     add_agent_options(parser)
 
 
@@ -47,33 +49,35 @@ def run(options: Options) -> int:
         with open_agent(options) as agent:
             _check_change(agent, config, file, as_json=options.json)
     else:
-        _check_founding(config, file, as_json=options.json)
+        _check_first_policy(config, file, as_json=options.json)
     return ExitCode.DONE
 
 
 def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: bool) -> None:
-    policy_context = read_memory(agent)
-    review = review_change(
-        draft_checked(agent, config, PolicyEditOptions(), policy_context), policy_context, at=now()
-    )
+    context = read_memory(agent)
+    review = review_change(draft_checked(agent, config, PolicyEditOptions(), context), context, at=now())
     if as_json:
-        print_json({"done": True, "differences": plain(review.differences), "warnings": review.warnings})
+        differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
+        print_json({"done": True, "differences": differences, "warnings": warnings})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{file} could be the next policy of {config.organisation}.")
+    screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organisation}.")
     draw_review(screen, review)
     screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
 
-def _check_founding(config: PolicyConfig, file: str, *, as_json: bool) -> None:
-    root, policy = rehearse_founding(config, at=now())
+def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> None:
+    root, policy = preview_first_policy(config, at=now())
     check_expiry(policy, now())
-    lines, warnings = describe(root, policy, with_keys=False), advise(root, policy, at=now())
+    lines, warnings = (
+        describe(root, policy, with_keys=False),
+        notice_texts(find_warnings(root, policy, at=now())),
+    )
     if as_json:
         print_json({"done": True, "description": lines, "warnings": warnings})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, f"{file} could found {config.organisation}.")
+    screen.say(Severity.FACT, f"{file} can be used to create the organization {config.organisation}.")
     screen.facts(lines)
     draw_marked(screen, Severity.WARNING, warnings)
-    screen.command("To found it:", f"quorumseal coordinator init {config.organisation} --policy {file}")
+    screen.command("To create it:", f"quorumseal coordinator init {config.organisation} --policy {file}")

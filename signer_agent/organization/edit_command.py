@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal policy edit``."""
+"""Implements ``quorumseal policy edit``, which drafts a policy change and adds the first signature."""
 
 import os
 import shlex
@@ -27,11 +27,12 @@ from signer_agent.replica.errors import explain
 from signer_agent.signing.statements import now
 
 ABOUT = """\
-Propose a change of the policy, and sign it. Others then run policy sign.
+Propose and sign a change to the policy. The other administrators then sign it
+with "quorumseal policy sign".
 
-Without FILE or options, it opens policy.toml in your editor. Blocked keys are
-revoked unless you name them with --unblock. Keys come from join and
-key rotate; nobody types one."""
+Without FILE or options, this command opens policy.toml in your editor. The new
+policy revokes all blocked keys, unless you keep them with --unblock. You never
+type in signers' keys: they are enrolled with "join" and "key rotate"."""
 
 
 class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
@@ -49,34 +50,44 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("file", nargs="?", metavar="FILE", help="a policy.toml, as policy show --toml writes it")
+    add("file", nargs="?", metavar="FILE", help='an edited copy of the output of "policy show --toml"')
     add(
         "--add",
         action="append",
         default=[],
         type=_read_member,
         metavar="NAME[=ROLE,…]",
-        help="list somebody who has joined",
+        help="add a signer who has joined, or give a signer more roles",
     )
-    add("--machine", action="store_true", help="those whom --add names are machines")
-    add("--remove", action="append", default=[], metavar="NAME", help="what they have approved stays good")
+    add("--machine", action="store_true", help="add the signers named by --add as machine signers")
+    add(
+        "--remove",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="remove a signer; past approvals stay valid",
+    )
     add(
         "--revoke-key",
         action="append",
         default=[],
         metavar="NAME",
-        help="revoke all keys they ever had, or one fingerprint",
+        help="revoke all current and former keys of a signer, or one key by its fingerprint",
     )
     add(
         "--unblock",
         action="append",
         default=[],
         metavar="NAME",
-        help="end the block on their keys, or on one fingerprint",
+        help="unblock the keys of a signer, or one key by its fingerprint",
     )
     proposals.add_key_change_options(parser)
-    add("--renew", action="store_true", help="let it hold for a year from now")
-    add("--renew-root", action="store_true", help="abandon a root that was signed and never adopted")
+    add("--renew", action="store_true", help="make the policy valid for one year from now")
+    add(
+        "--renew-root",
+        action="store_true",
+        help="supersede a root of trust that was signed but never adopted",
+    )
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -88,7 +99,7 @@ def run(options: Options) -> int:
         remove=frozenset(options.remove),
         revoke=frozenset(options.revoke_key),
         unblock=frozenset(options.unblock),
-        chosen=frozenset(options.key),
+        confirmed=frozenset(options.key),
         since=options.since,
         renew=options.renew,
         renew_root=options.renew_root,
@@ -111,7 +122,7 @@ def run(options: Options) -> int:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
                 error.warnings = (
-                    f"Your text is kept. To go on with it, give {shell_quote(edited)} to policy edit.",
+                    f'Your edits are saved. To resume, pass {shell_quote(edited)} to "policy edit".',
                 )
             raise error from None
         if edited:
@@ -126,11 +137,11 @@ def read_policy_file(path: str) -> PolicyConfig:
 def draft_checked(
     agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, policy_context: PolicyContext
 ) -> Proposal:
-    if config.organisation != policy_context.state.root.organisation:
-        reason = f"This is a policy of {config.organisation}, and you are in {policy_context.state.root.organisation}"
-        raise UserFacingError(
-            "policy.mistake", reason, "Start from yours:", command=agent.home.command("policy show --toml")
-        )
+    """Draft a proposal, and apply the same checks to it that the other administrators will apply."""
+    if config.organisation != (joined := policy_context.state.root.organisation):
+        reason = f"The policy file is for {config.organisation}, but you are a member of {joined}"
+        command = agent.home.command("policy show --toml")
+        raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
     enrollments = proposals.open_enrollments(agent.link.get_pending(), policy_context.state)
     proposal = draft_change(config, edit_options, enrollments, policy_context, at=now())
     check_change(proposal, policy_context, at=now())
@@ -140,6 +151,7 @@ def draft_checked(
 def propose_for_add_on(
     options: AgentOptions, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool
 ) -> None:
+    """Propose and sign a policy change for an add-on, such as a change that lists a new release key."""
     with open_agent(options) as agent:
         _propose(agent, config, edit_options, yes=yes, as_json=options.json)
 
@@ -152,10 +164,11 @@ def _propose(
     if not edit_options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy
     ):
-        command = agent.home.command("policy show")
-        raise UserFacingError(
-            "policy.unchanged", "That would change nothing", "See what holds:", command=command
+        reason, command = (
+            "The new policy would be the same as the current policy",
+            agent.home.command("policy show"),
         )
+        raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
     proposals.show_and_sign(
         agent, proposal, policy_context, since=edit_options.since, yes=yes, as_json=as_json
@@ -163,21 +176,20 @@ def _propose(
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:
+    """Open the policy in the user's editor, and return the path of the edited file."""
     file = str(agent.home.directory / "policy.toml")
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
-    next_step = "Write it to a file, edit that, and give it to policy edit:"
+    next_step = 'Save the policy to a file, edit the file, and pass it to "policy edit". To save it, run:'
     command = f"{agent.home.command('policy show --toml')} > policy.toml"
     if not editor and not can_ask():
-        raise UserFacingError(
-            "usage.no_terminal", "There is nobody to edit the policy", next_step, command=command
-        )
+        reason = "Cannot open an editor, because EDITOR is not set and standard input is not a terminal"
+        raise UserFacingError("usage.no_terminal", reason, next_step, command=command)
     replace_file(file, write_policy_config(config).encode())
     with suppress(OSError, ValueError):
-        if subprocess.run([*shlex.split(editor or "vi"), file], check=False).returncode == 0:  # noqa: S603 - the user's own
+        if subprocess.run([*shlex.split(editor or "vi"), file], check=False).returncode == 0:  # noqa: S603 - the user chose the editor
             return file
-    raise UserFacingError(
-        "usage.editor", f"The editor {shell_quote(editor or 'vi')} has failed", next_step, command=command
-    )
+    reason = f"The editor {shell_quote(editor or 'vi')} could not be started, or exited with an error"
+    raise UserFacingError("usage.editor", reason, next_step, command=command)
 
 
 def _read_member(text: str) -> tuple[str, frozenset[str]]:
@@ -185,4 +197,6 @@ def _read_member(text: str) -> tuple[str, frozenset[str]]:
     try:
         return check_name(name), frozenset(map(check_name, filter(None, roles.split(","))))
     except FormatError:
-        raise ArgumentTypeError("write it like dave=engineering,release, in lower case") from None
+        raise ArgumentTypeError(
+            "expected a lowercase name and roles, like dave=engineering,release"
+        ) from None

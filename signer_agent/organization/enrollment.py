@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The first half of ``join``: from an invitation to a home whose keys the coordinator knows."""
+"""The first stage of ``join``: sets up the agent home directory and enrolls its keys with the coordinator."""
 
 import os
 from contextlib import closing
@@ -23,7 +23,7 @@ from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choos
 
 _CERTIFICATE: Final = "coordinator.pem"
 _ENROLLED: Final = "enrolled"
-"""Names the invitation by which this home has enrolled."""
+"""The name of the file that records which invitation was used to enroll the keys."""
 
 
 def prepare_home(
@@ -35,18 +35,29 @@ def prepare_home(
     is_air_gapped: bool,
     yes: bool,
 ) -> ChosenKey | None:
-    """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
-    earlier = home.read_settings() if home.has_joined else None
+    """Create the keys and settings in an agent home directory.
+
+    A directory that has already joined keeps its keys and its root of trust. Only the coordinator's address
+    and certificate are updated.
+
+    Returns:
+        The signing key, if this call selected or created one.
+    """
+    earlier, directory = home.read_settings() if home.has_joined else None, shell_quote(str(home.directory))
     if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
-        reason = f"{shell_quote(str(home.directory))} is the home of {earlier.name} of {earlier.organisation}"
-        raise UserFacingError("usage.home", reason, "Name another directory with --home.")
-    is_settled = home.read_trust() is not None and not is_air_gapped
-    if choice.is_new and is_settled and not _is_enrolled_by(home, invitation):
-        reason = f"{shell_quote(str(home.directory))} has keys already, and joining again would keep them"
-        raise UserFacingError(
-            "usage.home", reason, "If they are lost or stolen, move that directory away first."
+        reason = (
+            f"{directory} is already the agent home directory of {earlier.name} at {earlier.organisation}"
         )
-    certificate, signs = (None, True) if is_air_gapped else _ask_coordinator(invitation, is_new=not earlier)
+        raise UserFacingError("usage.home", reason, "Specify a different directory with --home.")
+    has_root = home.read_trust() is not None and not is_air_gapped
+    if choice.is_new and has_root and not _is_enrolled_by(home, invitation):
+        reason = f"Cannot create a new key, because {directory} already has keys and joining again keeps them"
+        raise UserFacingError(
+            "usage.home", reason, "If the keys are lost or stolen, move that directory first."
+        )
+    certificate, signs = (
+        (None, True) if is_air_gapped else _contact_coordinator(invitation, is_new=not earlier)
+    )
     home.make_directory()
     settings = earlier or AgentSettings(
         name=invitation.name,
@@ -54,7 +65,7 @@ def prepare_home(
         coordinator="",
         agent_key=home.directory / "agent.key",
     )
-    # The coordinator may have refused the key of an earlier run.
+    # The coordinator may have rejected the key from an earlier run, so the user can select a different key.
     chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
     chosen = None
     if chooses_again or (signs and earlier is None):
@@ -64,13 +75,13 @@ def prepare_home(
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
     home.write_settings(
-        replace(settings, coordinator=invitation.address, certificate=_keep(home, certificate))
+        replace(settings, coordinator=invitation.address, certificate=_save_certificate(home, certificate))
     )
     return chosen
 
 
 def enroll(agent: Agent, invitation: Invitation) -> None:
-    """Tell the coordinator this home's keys, unless this invitation has done that."""
+    """Send the agent's public keys to the coordinator, unless this invitation has already enrolled them."""
     settings, voucher = agent.settings, Key.of(invitation.key.public)
     if _is_enrolled_by(agent.home, invitation):
         return
@@ -97,23 +108,25 @@ def _is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
 
 
 def has_enrolled(home: AgentHome) -> bool:
+    """Return whether the keys in an agent home directory have been sent to the coordinator."""
     return os.path.lexists(home.directory / _ENROLLED) or home.read_trust() is not None
 
 
 def own_keys(agent: Agent) -> tuple[Key, ...]:
-    """Return the signing key, if there is one, and then the agent's."""
-    sources = [each for each in (agent.find_key_source(), str(agent.settings.agent_key)) if each]
+    """Return the user's signing key, if they have one, followed by their agent key."""
+    sources = filter(None, (agent.find_key_source(), str(agent.settings.agent_key)))
     return tuple(Key.of(read_public_key(source)) for source in sources)
 
 
-def _ask_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
+def _contact_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
+    """Return the coordinator's TLS certificate, and whether a new member needs a signing key."""
     from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
 
     certificate = fetch_certificate(invitation.address, invitation.fingerprint)
     return certificate, is_new and fetch_needs_signing_key(invitation, certificate)
 
 
-def _keep(home: AgentHome, certificate: bytes | None) -> Path | None:
+def _save_certificate(home: AgentHome, certificate: bytes | None) -> Path | None:
     if certificate is None:
         return None
     replace_file(str(home.directory / _CERTIFICATE), certificate)

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal join``."""
+"""Implements ``quorumseal join``, which sets up an agent from an invitation.
+
+The command is resumable. If it is interrupted, or has to wait for other people, running it again continues
+from the state that is saved in the agent home directory.
+"""
 
 import sys
 from argparse import ArgumentParser, BooleanOptionalAction
@@ -26,19 +30,21 @@ from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys,
 from signer_agent.organization.join_confirmation import JoinConfirmation
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_memory
-from signer_agent.organization.screens import CARRY, open_screen
-from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_what_waits
+from signer_agent.organization.screens import TRANSFER_HINT, open_screen
+from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
 from signer_agent.organization.verification_codes import check_any_code, check_code_of_policy
 from signer_agent.signing.pending_proposals import open_proposals
 
 ABOUT: Final = """\
-Join an organization by the line that its operator gave you.
+Join an organization with the invitation that its operator sent you.
 
-Founders wait for each other, compare a code, and sign the first policy.
-Whoever comes later compares the code with a colleague. Run again, it goes on
-where it was. With --yes it takes your own SSH key, or else makes a key."""
+The initial signers wait for each other, compare a verification code, and sign
+the first policy. Anyone who joins later compares the code with a colleague.
+If you interrupt this command, run it again to continue.
 
-_PATIENCE_SECONDS: Final = 3600
+With --yes, it uses your existing SSH key, or creates a key if you have none."""
+
+_MAX_WAIT_SECONDS: Final = 3600
 _MAX_LINE_CHARS: Final = 4096
 
 
@@ -52,11 +58,13 @@ class Options(AgentOptions, YesOption, KeySelectionOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("line", nargs="?", metavar="LINE", help="the invitation; - or nothing reads it")
+    parser.add_argument(
+        "line", nargs="?", metavar="INVITATION", help="if omitted or -, read from standard input"
+    )
     add_key_options(parser)
-    parser.add_argument("--code", help="a colleague's code; refuse what does not have it")
-    parser.add_argument("--no-wait", action="store_true", help="do not wait for the other founders")
-    parser.add_argument("--at-login", action=BooleanOptionalAction, help="start agent run when you log in")
+    parser.add_argument("--code", help="join only if the verification code matches this one from a colleague")
+    parser.add_argument("--no-wait", action="store_true", help="do not wait for the other initial signers")
+    parser.add_argument("--at-login", action=BooleanOptionalAction, help="start your agent when you log in")
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -64,8 +72,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     home, screen = AgentHome.find(options.home), open_screen(as_json=options.json)
     is_air_gapped = bool(options.out or options.source)
-    goes_on = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation, sent_code = (None, None) if goes_on else _read_line(options.line)
+    is_resuming = options.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
+    invitation, sent_code = (None, None) if is_resuming else _read_invitation_line(options.line)
     options.code = sent_code if options.code is None else options.code
     choice, chosen = KeyOptions.of(options), None
     if invitation is not None:
@@ -79,7 +87,7 @@ def run(options: Options) -> int:
         if is_first_time:
             waits = not (options.no_wait or agent.is_air_gapped)
             confirmation = JoinConfirmation(agent, screen, code=options.code, yes=options.yes)
-            if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
+            if not confirmation.run(_MAX_WAIT_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=options.json)
                 return ExitCode.WAITING if waits else ExitCode.DONE
         elif invitation is not None and _has_signed_new_log(agent, options):
@@ -93,16 +101,19 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def _read_line(line: str | None) -> tuple[Invitation, str | None]:
-    """It may be pasted as it was sent: a whole command, which has the code if a colleague made it."""
+def _read_invitation_line(line: str | None) -> tuple[Invitation, str | None]:
+    """Parse an invitation, or a whole pasted ``join`` command, which may also contain a verification code."""
     if line in (None, "-"):
-        line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
+        line = ask("Enter your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
     invitation, _, code = (line or "").strip().removeprefix("quorumseal join ").partition(" --code ")
     return read_invitation(invitation), code or None
 
 
 def _has_signed_new_log(agent: Agent, options: Options) -> bool:
-    """A line for a home that has joined comes from a new log, which waits for the root."""
+    """Have an administrator sign a pending proposal for a new log, and return whether there was one.
+
+    An existing member receives another invitation when the operator has to start a new log.
+    """
     state = agent.sync_if_possible()
     proposed = open_proposals(agent.link.get_pending(), agent)
     new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
@@ -112,16 +123,16 @@ def _has_signed_new_log(agent: Agent, options: Options) -> bool:
         check_code_of_policy(options.code, new_logs[0].policy)
     if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.
         check_may_sign_unnamed(agent, new_logs[0], read_memory(agent))
-    return sign_what_waits(
+    return sign_pending_proposal(
         agent, name_of(new_logs[0]), PolicyEditOptions(), yes=options.yes, as_json=options.json
     )
 
 
 def _needs_to_enroll(agent: Agent) -> bool:
-    """Return whether a home that has joined before must use its new invitation to enroll again.
+    """Return whether an agent that has joined before must use its new invitation to enroll again.
 
     The replica may be older than the policy that lists this agent, so the log is read first. Enrolling would
-    fail for the line of a new log, which only says where the coordinator is.
+    fail with an invitation to a new log, which only provides the coordinator's address.
     """
     if not _is_listed(agent, agent.state):
         with suppress(QuorumsealError):  # The coordinator refuses an agent that it does not know.
@@ -139,28 +150,29 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
     if asks:
         if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
             return
-        screen.line("Start your agent when you log in? It checks the log, and approves nothing.")
+        screen.line("Start your agent when you log in? It verifies the log, and never approves anything.")
         if not is_confirmed("start the agent at login", otherwise="skip"):
             return
     try:
-        screen.say(
-            Severity.FACT,
-            f"Your agent starts when you log in, by {shell_quote(str(start_at_login(agent.home)))}",
-        )
-    except UserFacingError as error:  # joining is done all the same
+        service_file = shell_quote(str(start_at_login(agent.home)))
+        screen.say(Severity.FACT, f"Your agent will start when you log in, as configured in {service_file}.")
+    except UserFacingError as error:  # Joining has succeeded, so this is only a warning.
         screen.say(Severity.WARNING, f"{error}.")
-        screen.command("Start it yourself:", agent.home.command("agent run"))
+        screen.command("To start your agent manually:", agent.home.command("agent run"))
 
 
 def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen, *, as_json: bool) -> None:
     if as_json:
         print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
     elif agent.is_air_gapped:
-        screen.say(Severity.WAITING, CARRY)
-        screen.command("Then, with their fetch --log:", agent.home.command("join --from FILE --out FILE"))
+        screen.say(Severity.WAITING, TRANSFER_HINT)
+        label = 'To continue, bring back a log export from their "quorumseal fetch --log", and run:'
+        screen.command(label, agent.home.command("join --from FILE --out FILE"))
     else:
-        screen.say(Severity.WAITING, f"{agent.settings.organisation} waits for {confirmation.waits_for}.")
-        screen.command("To go on:", agent.home.command("join"))
+        screen.say(
+            Severity.WAITING, f"{agent.settings.organisation} is waiting for {confirmation.waits_for}."
+        )
+        screen.command("To continue later:", agent.home.command("join"))
 
 
 def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
@@ -169,50 +181,49 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
         code = format_log_verification_code(state)
         print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
     elif settings.key is None:
-        screen.say(Severity.PROVED, f"You have joined {settings.organisation}, to read its log.")
-        screen.command("To check it:", home.command("audit check"))
+        screen.say(Severity.PROVED, f"You joined {settings.organisation} with read-only access to its log.")
+        screen.command("To verify the log:", home.command("audit check"))
     elif is_listed:
-        _draw_consumers_lines(agent, state, screen)
+        _draw_listed_signer(agent, state, screen)
     else:
-        _draw_newcomer(agent, state, screen)
+        _draw_unlisted_signer(agent, state, screen)
 
 
-def _draw_consumers_lines(agent: Agent, state: LogState, screen: Screen) -> None:
+def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     product = min(
         product for rule in state.policy.rules if rule.action is Action.RELEASE for product in rule.products
     )
-    screen.say(
-        Severity.PROVED, f"{state.root.organisation} is founded, and you are in it as {agent.settings.name}."
-    )
+    organization, name = state.root.organisation, agent.settings.name
+    screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
+    screen.line()
     screen.command(
-        "Make a trust file for each new consumer, and never send it through a mirror:",
+        "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         f"{agent.home.command('policy show --trust')} > trust.json",
     )
-    screen.command(
-        "They run:", f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
-    )
-    screen.command("To ask for a release:", agent.home.command(f"request {product}@1.0 FILE"))
+    verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
+    screen.command("They can then verify a release:", verify)
+    screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
 
 
-def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
-    name, keyring = agent.settings.name, keyring_of(state.policy)
+def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:
+    """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
+    name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organisation
     screen.say(
-        Severity.WAITING,
-        f"You have joined {state.root.organisation}. Your keys count once the policy lists them.",
+        Severity.WAITING, f"You joined {organization}, but cannot sign until the policy lists your keys."
     )
-    screen.line(f"That takes {root_text(state.root)}. Read these to them:")
-    screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent)), strict=True))
+    screen.line(f"That change must be signed by {root_text(state.root)}. Read these fingerprints to them:")
+    screen.facts(zip(("Signing key", "Agent key"), map(fingerprint, own_keys(agent)), strict=True))
     if name not in keyring.signing:
-        first = f"edit --add {name}=ROLE"
+        subcommand = f"edit --add {name}=ROLE"
     elif not keyring.signing[name]:
-        first = "sign"
+        subcommand = "sign"
     elif state.blocked & {key.id for key in keyring.keys_of(name)}:
-        first = "sign --since TIME"
-        screen.line("Tell them the TIME when you last had your old keys for sure.")
+        subcommand = "sign --since TIME"
+        screen.line("Also tell them the last TIME at which you are sure that your old keys were safe.")
     else:
-        first = f"edit --add {name}"
-    hint = ", with --machine if this is one" if name not in keyring.signing else ""
-    screen.command(f"The first of them runs{hint}:", f"quorumseal policy {first}")
+        subcommand = f"edit --add {name}"
+    hint = " (with --machine for a machine signer)" if name not in keyring.signing else ""
+    screen.command(f"To propose the change, one of them runs{hint}:", f"quorumseal policy {subcommand}")
 
 
 def _own_json(agent: Agent) -> dict[str, object]:

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The second half of ``join``: people compare a code, founders sign, and the root is pinned.
+"""The second stage of ``join``: the user confirms the organization, and the agent pins its root of trust.
 
-Until then everything is the coordinator's word, so each screen is made from signed bytes alone.
+Until the root of trust is pinned, everything that the agent knows comes from the coordinator, which could
+have replaced other signers' keys with its own. To detect that, signers compare a verification code over a
+separate channel, such as a call. The policy on the screen is built only from the bytes that the code covers.
+The initial signers also sign the first policy at this stage.
 """
 
 import os
@@ -50,11 +53,16 @@ from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
-_UNCHECKED: Final = "No code was compared, so the coordinator could have put in keys of its own"
+_UNCHECKED: Final = "No verification code was compared, so the coordinator could have inserted its own keys."
 
 
 class JoinConfirmation:
-    """One run of ``join`` in a home that has pinned no root."""
+    """Confirms and pins the root of trust during one run of ``join``.
+
+    Attributes:
+        awaited: The people who still have to join or sign.
+        waits_for: A phrase that describes what is pending, such as "alice and carol to join".
+    """
 
     def __init__(self, agent: Agent, screen: Screen, *, code: str | None, yes: bool) -> None:
         self._agent, self._screen, self._code, self._yes = agent, screen, code, yes
@@ -63,31 +71,30 @@ class JoinConfirmation:
         self.awaited: tuple[str, ...] = ()
         self.waits_for = ""
 
-    def run(self, patience_seconds: float) -> bool:
-        """Return whether the root is pinned before patience ends."""
-        until, pause, said = time.monotonic() + patience_seconds, _FIRST_PAUSE_SECONDS, ""
-        while (state := self._agent.read_unconfirmed() or self._help_to_found()) is None:
+    def run(self, timeout_seconds: float) -> bool:
+        """Poll until the organization exists, and then pin its root of trust. Return False on a timeout."""
+        until, pause, reported = time.monotonic() + timeout_seconds, _FIRST_PAUSE_SECONDS, ""
+        while (state := self._agent.read_unconfirmed() or self._advance_setup()) is None:
             if time.monotonic() >= until:
                 return False
-            if self.waits_for != said:
-                said = self.waits_for
-                self._screen.say(
-                    Severity.WAITING, f"Waiting for {said}. If you stop here, join goes on later."
-                )
+            if self.waits_for != reported:
+                reported = self.waits_for
+                text = f"Waiting for {reported}. You can press Ctrl+C and run this command again later."
+                self._screen.say(Severity.WAITING, text)
             time.sleep(pause)
             pause = min(pause * 1.2, _MAX_PAUSE_SECONDS)
         self._pin(state)
         return True
 
-    def _help_to_found(self) -> LogState | None:
+    def _advance_setup(self) -> LogState | None:
+        """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
         pending = agent.link.get_pending()
         if not pending.proposals:
             self._wait_for(tuple(visible(name, limit=64) for name in pending.invited), "join")
             return None
-        check_valid_successor(
-            pending.proposals[0], None, MemoryStore()
-        )  # first, for it bounds all other work
+        # This check comes first because it limits the proposal's size, and thus the cost of all later steps.
+        check_valid_successor(pending.proposals[0], None, MemoryStore())
         proposal = merge_proposals(None, pending.proposals[0], None)
         if agent.settings.key is not None and any(
             signer.name == agent.settings.name for signer in proposal.policy.signers
@@ -104,31 +111,32 @@ class JoinConfirmation:
         agent, settings, policy = self._agent, self._agent.settings, proposal.policy
         if self._shown == policy.digest:
             return proposal
-        if self._shown is not None:  # or --yes would sign whatever a coordinator goes on to draft
-            reason = "The coordinator now proposes another founding than the one that you saw"
-            next_step = f"Ask its operator why. To read the new one: {agent.home.command('join')}"
+        if self._shown is not None:  # Otherwise, --yes would sign every policy that the coordinator drafts.
+            reason = "The coordinator now proposes a different first policy from the one that you were shown"
+            next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.changed", reason, next_step)
         root = check_founding(proposal, settings.organisation, settings.name, own_keys(agent), at=now())
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
-            self._confirm_founding(root, policy, signs=signs)
+            self._confirm_first_policy(root, policy, signs=signs)
         self._shown = policy.digest
         if signs:
             proposal = sign_proposal(proposal, agent.open_signing_key(), None)
             agent.link.put_proposal(proposal)
         return proposal
 
-    def _confirm_founding(self, root: Root, policy: Policy, *, signs: bool) -> None:
+    def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:
         screen, name = self._screen, self._agent.settings.name
         others = names_text(signer.name for signer in policy.signers if signer.keys and signer.name != name)
-        until = expiry_text(policy.expires)
-        screen.say(
-            Severity.WAITING, f"Found {root.organisation}, with {others}? These rules hold until {until}."
-        )
+        question = f"Create the organization {root.organisation} with {others}?"
+        screen.say(Severity.WAITING, f"{question} This policy expires on {expiry_text(policy.expires)}.")
         draw_policy(screen, root, policy, at=now())
-        screen.say(Severity.PROVED, f"Your keys are in it, and no others under the name {name}", indent=GAP)
+        text = f"The policy lists your keys, and no others, under the name {name}."
+        screen.say(Severity.PROVED, text, indent=GAP)
         if self._code is None:
-            heading = "Call the others: only if all see this code are their keys really theirs."
+            heading = (
+                "Call the other signers and compare this code. If anyone sees a different code, do not sign."
+            )
             draw_code(screen, heading, format_verification_code(policy.digest))
         else:
             check_code_of_policy(self._code, policy)
@@ -140,13 +148,13 @@ class JoinConfirmation:
         return exists and read_bytes(self._confirmed_file, MAX_DOCUMENT_BYTES) == f"{root} {policy}".encode()
 
     def _pin(self, state: LogState) -> None:
-        """Pin the first root.  What was compared names it through digests, and so vouches for it."""
+        """Pin the first root of trust. The verification code covers it through a chain of digests."""
         organisation, first_root = self._agent.settings.organisation, state.signed.root_digests[0]
         if state.root.organisation != organisation:
-            reason = f"This coordinator has the log of {state.root.organisation}, not of {organisation}"
-            raise UserFacingError("join.other", reason, "Ask its operator for another invitation.")
+            reason = f"This coordinator serves the log of {state.root.organisation}, not of {organisation}"
+            raise UserFacingError("join.other", reason, "Ask its operator for a new invitation.")
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
-            self._confirm_founded(state)
+            self._confirm_existing(state)
         elif self._code is not None:
             check_any_code(self._code, self._agent)
         trust = TrustFile(
@@ -158,39 +166,41 @@ class JoinConfirmation:
         )
         self._agent.home.write_trust(trust)
 
-    def _confirm_founded(self, state: LogState) -> None:
+    def _confirm_existing(self, state: LogState) -> None:
+        """Ask a user who joins an existing organization to confirm its current policy and log."""
         if self._shown is not None:
-            reason = "The coordinator's log begins with another founding than the one that you saw"
-            raise UserFacingError("join.changed", reason, "Trust nothing of it, and tell your colleagues.")
-        check_size(state.root, state.policy)
-        until = expiry_text(state.policy.expires)
-        self._screen.say(
-            Severity.WAITING, f"Is this your {state.root.organisation}? Its rules hold until {until}."
-        )
-        draw_policy(self._screen, state.root, state.policy, at=now())
-        name = self._agent.settings.name
-        elsewhere = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
-        if any(key.id not in state.blocked for key in elsewhere):
-            self._screen.say(
-                Severity.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP
+            reason = "The coordinator's log starts with a different policy from the one that you were shown"
+            raise UserFacingError(
+                "join.changed", reason, "Do not trust this coordinator. Warn your colleagues."
             )
+        check_size(state.root, state.policy)
+        screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
+        screen.say(Severity.WAITING, f"Join {state.root.organisation}? Its policy expires on {expiry}.")
+        draw_policy(screen, state.root, state.policy, at=now())
+        other_keys = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
+        if any(key.id not in state.blocked for key in other_keys):
+            text = f"The policy lists keys for {name} that are not in this agent home directory."
+            screen.say(Severity.WARNING, text, indent=GAP)
         if self._code is None:
-            heading = "Call a colleague: quorumseal policy show must give them this code."
-            draw_code(self._screen, heading, format_log_verification_code(state))
-            self._screen.line("If theirs has another number before the colon, give it to join --code.")
+            heading = 'Call a colleague, and check that "quorumseal policy show" gives them this code.'
+            draw_code(screen, heading, format_log_verification_code(state))
+            screen.line(
+                'If their number before the colon differs, cancel and pass their code to "join --code".'
+            )
         else:
-            in_force = load_policy(self._agent.history, state.policy.digest)
-            check_code_of_log(self._code, self._agent, covering=in_force.position)
+            current = load_policy(self._agent.history, state.policy.digest)
+            check_code_of_log(self._code, self._agent, covering=current.position)
         self._confirm(signs=False)
 
     def _confirm(self, *, signs: bool) -> None:
         if self._code is not None:
-            self._screen.say(Severity.PROVED, "It has the code that you gave", indent=GAP)
+            self._screen.say(
+                Severity.PROVED, "The verification code matches the one you provided.", indent=GAP
+            )
         elif self._yes:
             self._screen.say(Severity.UNKNOWN, _UNCHECKED)
         if signs:
             confirm(yes=self._yes)
         elif not self._yes and not is_confirmed("trust this organization"):
-            raise UserFacingError(
-                "dialogue.declined", "Nothing is trusted yet", "Run it again when you are ready."
-            )
+            reason = "Canceled. Your agent does not trust this organization yet"
+            raise UserFacingError("dialogue.declined", reason, "To finish joining, run the command again.")

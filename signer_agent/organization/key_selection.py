@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Choose or make the key with which somebody signs, and enroll it."""
+"""Selects an existing signing key or creates a new one, for ``join`` and ``key rotate``."""
 
 import os
 from argparse import ArgumentParser
@@ -31,7 +31,7 @@ class KeySelectionOptions:
 
 
 class KeyOptions(Frozen):
-    """What the options say about a key."""
+    """The user's choice of signing key, with the paths from the command line made absolute."""
 
     source: str | None
     is_new: bool
@@ -49,62 +49,64 @@ class KeyOptions(Frozen):
 
 
 class ChosenKey(Frozen, kw_only=False):
-    """A key source."""
+    """The signing key that was selected or created."""
 
     source: str
+    """Where the key is: a file, a fingerprint in ssh-agent, or a key management service."""
     made: PrivateKey | None = None
-    """A new key is still open, so nobody types its passphrase a third time."""
+    """The unlocked key if it was just created, so that the user does not type the passphrase a third time."""
 
 
 def add_key_options(parser: ArgumentParser) -> None:
-    which, locked = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
-    which.add_argument("--key", metavar="SOURCE", help="a file, a fingerprint of ssh-add -l, or ADDRESS#PEM")
-    which.add_argument("--new-key", action="store_true", help="make a new key in the home")
-    locked.add_argument(
-        "--passphrase-file", metavar="FILE", help="read the key's passphrase there, from now on"
+    """Add the options that select a signing key and its passphrase."""
+    key, passphrase = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
+    key.add_argument(
+        "--key", metavar="SOURCE", help="use a key file, an ssh-add -l fingerprint, or ADDRESS#PEM"
     )
-    locked.add_argument("--no-passphrase", action="store_true", help="keep a new key without a passphrase")
+    key.add_argument("--new-key", action="store_true", help="create a key in the agent home directory")
+    passphrase.add_argument("--passphrase-file", metavar="FILE", help="always read the passphrase from FILE")
+    passphrase.add_argument("--no-passphrase", action="store_true", help="store a new key unencrypted")
 
 
 def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool) -> ChosenKey:
-    """Return the key that was named, an own SSH key, or a new one."""
+    """Return the key that ``--key`` specifies, one of the user's SSH keys, or a new key in ``new_file``."""
     if choice.source is not None:
         read_public_key(choice.source)
         return ChosenKey(choice.source)
     own = [] if choice.is_new else find_own_keys()
     if own and is_forwarded():
-        screen.say(
-            Severity.WARNING, "Your ssh-agent is forwarded: this machine's administrators can sign with it"
-        )
+        warning = "Your ssh-agent is forwarded, so this computer's administrators can sign with your keys."
+        screen.say(Severity.WARNING, warning)
     chosen = (own[0] if yes else _ask_which(own, screen)) if own else None
     return ChosenKey(chosen) if chosen else make_key(choice, new_file)
 
 
 def make_key(choice: KeyOptions, file: Path) -> ChosenKey:
-    """Keep the key of an earlier run: the coordinator may have it."""
+    """Create a key file. An existing file is reused, because an earlier run may have enrolled its key."""
     made = None if os.path.lexists(file) else create_key_file(str(file), _new_passphrase(choice))
     return ChosenKey(str(file), made)
 
 
 def find_key(source: str) -> Key | None:
-    """A key that has been replaced may be gone."""
+    """Return the public key at a source, or None if it is unavailable, as a replaced key may well be."""
     with suppress(UserFacingError):
         return Key.of(read_public_key(source))
     return None
 
 
 def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
+    """Sign an enrollment with each of the given keys, which proves that the sender has the private keys."""
     return join_envelopes(sign_payload(write_payload(enrollment), key) for key in keys)
 
 
 def _ask_which(sources: list[str], screen: Screen) -> str | None:
-    screen.line("With which key will you sign?")
-    answers: dict[str, str | None] = {str(number): source for number, source in enumerate(sources, start=1)}
+    screen.line("Which key do you want to sign with?")
+    numbered = {str(number): source for number, source in enumerate(sources, start=1)}
     screen.facts(
-        [*((number, shell_quote(each or "")) for number, each in answers.items()), ("n", "a new key")]
+        [*((number, shell_quote(source)) for number, source in numbered.items()), ("n", "a new key")]
     )
-    answers |= {"": sources[0], "n": None}
-    while (answer := ask("Enter takes 1: ").lower()) not in answers:
+    answers = {**numbered, "": sources[0], "n": None}
+    while (answer := ask('Type a number or "n", or press Enter for key 1: ').lower()) not in answers:
         pass
     return answers[answer]
 
@@ -116,13 +118,12 @@ def _new_passphrase(choice: KeyOptions) -> bytes | None:
         if passphrase := read_passphrase(str(choice.passphrase_file), ""):
             return passphrase
         reason = f"The first line of {shell_quote(str(choice.passphrase_file))} is empty"
-        raise UserFacingError("usage.file", reason, "Write a passphrase there, or use --no-passphrase.")
+        raise UserFacingError("usage.file", reason, "Put a passphrase on that line, or use --no-passphrase.")
     if not can_ask():
-        reason = "A new key needs a passphrase, and there is nobody to ask"
+        reason = "Cannot prompt for the new key's passphrase, because standard input is not a terminal"
         raise UserFacingError("usage.no_terminal", reason, "Add --passphrase-file FILE or --no-passphrase.")
-    prompt = "A passphrase for your new key: "
-    while not (passphrase := read_passphrase(None, prompt)) or passphrase != read_passphrase(
-        None, "Once more: "
-    ):
-        prompt = "The two differ. A passphrase: " if passphrase else "It cannot be empty. A passphrase: "
+    prompt, repeat = "Enter a passphrase for your new signing key: ", "Confirm the passphrase: "
+    while not (passphrase := read_passphrase(None, prompt)) or passphrase != read_passphrase(None, repeat):
+        problem = "The passphrases do not match" if passphrase else "The passphrase cannot be empty"
+        prompt = f"{problem}. Enter a passphrase: "
     return passphrase

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is proposed and enrolled; and the one way from a proposal, over its screen, to a signature."""
+"""Displays a policy proposal, signs it, and reports the result.
+
+Every change to an existing policy is signed in ``show_and_sign``. Having a single path ensures that the
+proposal that gets signed is the one that was displayed.
+"""
 
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
@@ -10,14 +14,14 @@ from types import MappingProxyType
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.frozen import plain
-from quorumseal.governance.changes import doubted_since
+from quorumseal.governance.changes import assumed_theft_time
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.policy_context import PolicyContext, load_policy_context
-from quorumseal.governance.review import ProposalReview, awaited_text, review_change, sponsors_of
+from quorumseal.governance.review import ProposalReview, missing_signatures, review_change, sponsors_of
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import unlock_key
-from quorumseal.policy_text.formatting import all_of, root_text
+from quorumseal.policy_text.changes import changes_to_json
+from quorumseal.policy_text.formatting import all_of, awaited_text, root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import (
     Enrollment,
@@ -37,7 +41,7 @@ from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
-from signer_agent.organization.screens import CARRY, draw_review, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, draw_review, open_screen
 from signer_agent.releases.bundle_download import bring_status
 from signer_agent.signing import release_keys
 from signer_agent.signing.pending_proposals import open_proposals
@@ -52,27 +56,32 @@ class KeyChangeOptions:
 
 
 def add_key_change_options(parser: ArgumentParser) -> None:
+    """Add the options for revoking and adding keys that ``policy edit`` and ``policy sign`` share."""
     parser.add_argument(
         "--since",
         type=_read_since,
         metavar="TIME",
-        help="when revoked keys were stolen (default: a week before their block)",
+        help="when the revoked keys were stolen (default: a week before they were blocked)",
     )
     parser.add_argument(
         "--key",
         action="append",
         default=[],
         metavar="FINGERPRINT",
-        help="a new key, as its owner has read it out to you",
+        help="the fingerprint of a new key, which its owner has given you directly",
     )
 
 
 def read_memory(agent: Agent) -> PolicyContext:
-    """The log may be behind or gone: then a proposal is how a new one starts."""
+    """Load the policy history from the agent's replica, after synchronizing the replica if possible.
+
+    This must also work if the coordinator's log is lost or rolled back, since a new log needs a proposal.
+    """
     return load_policy_context(agent.sync_if_possible(), agent.history, agent.replica.count_stored_before)
 
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
+    """Return the pending enrollments that have valid signatures and are for this organization."""
     found = []
     for envelope in pending.enrollments:
         with suppress(QuorumsealError):
@@ -81,20 +90,26 @@ def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enr
 
 
 def name_of(proposal: Proposal) -> str:
-    """Return its whole digest, so that a name with ``--yes`` signs only what was read under that name."""
+    """Return the name that identifies a proposal on the command line: its policy's digest in base32.
+
+    The digest is not truncated, so no one can craft a second proposal that ``--yes`` would sign in its place.
+    """
     return b32encode(bytes.fromhex(proposal.policy.digest.partition(":")[2])).decode().rstrip("=").lower()
 
 
 def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
-    """Others read only what a member of the present root has signed whole: the root, and the policy."""
+    """Fail unless the user is an administrator, and would remain one under ``proposal`` if it is given.
+
+    Other signers accept a proposal only if one current administrator has signed both of its documents.
+    """
     root = agent.state.root
     if not _own_sources(agent, root.keys):
-        reason = f"The policy is changed by {root_text(root)}, and no key of this machine counts there"
+        reason = f"This agent has no administrator's key, and a policy change requires {root_text(root)}"
         raise UserFacingError("proposal.not_yours", reason, "Ask one of them to run this command.")
     if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
-        reason = "You cannot propose a root in which no key of this machine is left"
+        reason = "You cannot propose a change that removes all of this agent's keys from the root of trust"
         raise UserFacingError(
-            "proposal.not_yours", reason, "Let somebody propose it who stays, and then sign it."
+            "proposal.not_yours", reason, "Ask a remaining administrator to propose it first."
         )
 
 
@@ -107,49 +122,52 @@ def show_and_sign(
     yes: bool,
     as_json: bool,
 ) -> None:
+    """Display a proposal, ask for confirmation, sign it, and send it to the coordinator.
+
+    The caller must already have checked the proposal. ``since`` is the time of the theft, if it was given.
+    """
     state, screen = policy_context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
     is_assumed = bool(revoked) and since is None and not sponsors_of(proposal, state)
-    theft = doubted_since(revoked, policy_context, at=now()) if is_assumed else since
+    theft = assumed_theft_time(revoked, policy_context, at=now()) if is_assumed else since
     review = review_change(proposal, policy_context, since=theft, at=now())
-    question = f"Change the policy of {state.root.organisation}?"
-    screen.say(
-        Severity.WAITING,
-        f"{question} {all_of(review.signed_by)} signed this." if review.signed_by else question,
-    )
+    question = f"Sign this change to {state.root.organisation}'s policy?"
+    if review.signed_by:
+        question += (
+            f" {all_of(review.signed_by)} {'have' if review.signed_by[1:] else 'has'} already signed it."
+        )
+    screen.say(Severity.WAITING, question)
     draw_review(screen, review)
-    rivals = _find_rivals(agent, proposal)
-    for name, signers in rivals.items():
-        text = f"If this is adopted, the proposal that {all_of(signers)} signed becomes stale: {name}"
+    competing = _find_competing(agent, proposal)
+    for name, signers in competing.items():
+        text = f"Adopting this change invalidates another proposal, which {all_of(signers)} signed: {name}"
         screen.say(Severity.FACT, text, indent=GAP)
     if theft and is_assumed:
-        screen.say(
-            Severity.UNKNOWN,
-            f"When the keys were stolen: this assumes {time_text(theft)}. If you know, add --since TIME",
-            indent=GAP,
+        text = (
+            f"The keys are assumed to be stolen since {time_text(theft)}. If you know when, add --since TIME."
         )
+        screen.say(Severity.UNKNOWN, text, indent=GAP)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     if not sources:
-        raise UserFacingError(
-            "proposal.not_yours", "No key of this machine counts for this proposal", "Leave it to the root."
-        )
+        reason = "You cannot sign this proposal, because this agent has no administrator's key"
+        raise UserFacingError("proposal.not_yours", reason, "Ask the policy administrators to sign it.")
     if yes and review.unproven:
         raise UserFacingError(
             "proposal.unproven",
-            "Nothing was signed, because --yes does not invalidate releases only for lack of evidence:"
-            f" {names_text(review.unproven)}",
-            "Let a member who was online before the theft draft the revocation. To invalidate these releases"
-            " anyway, run this command again in a terminal without --yes.",
+            "Nothing was signed, because --yes cannot invalidate releases that only lack evidence of their"
+            f" date: {names_text(review.unproven)}",
+            "Ask an administrator who was online before the theft to draft the revocation. To invalidate"
+            " these releases anyway, run this command again in a terminal without --yes.",
         )
     confirm(yes=yes)
     for source in sources:
         proposal = sign_proposal(proposal, unlock_key(source, agent.settings.passphrase_file), state)
     agent.link.put_proposal(proposal)
-    report_proposal(agent, proposal, review, state, since=since, as_json=as_json, rivals=rivals)
+    report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
 
-def _find_rivals(agent: Agent, proposal: Proposal) -> dict[str, tuple[str, ...]]:
-    """Return the other partly signed proposals, by name, with the members who signed each of them."""
+def _find_competing(agent: Agent, proposal: Proposal) -> dict[str, tuple[str, ...]]:
+    """Return the names of the other partly signed proposals, with the administrators who signed each."""
     proposed = open_proposals(agent.link.get_pending(), agent)
     signers = {name_of(other): sponsors_of(other, agent.state) for other in proposed}
     return {name: members for name, members in signers.items() if members and name != name_of(proposal)}
@@ -163,9 +181,9 @@ def report_proposal(
     *,
     since: datetime | None,
     as_json: bool,
-    rivals: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
+    competing: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
 ) -> None:
-    """Report on a proposal that this member has signed. Fail if it is fully signed but not active."""
+    """Report the status of a proposal that the user has signed. Fail if it is fully signed but not active."""
     awaited = awaited_signers(proposal, state)
     is_adopted = not agent.is_air_gapped and proposal.policy.digest in agent.sync_if_possible().policy.lineage
     is_claimed = not (is_adopted or awaited or agent.is_air_gapped)
@@ -177,17 +195,9 @@ def report_proposal(
         adopted = is_adopted or is_claimed
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
         answer["outdated_release_keys"] = outdated_keys
-        answer["interrupted"] = (
-            [ceremony_state.release for ceremony_state in state.open_ceremonies.values()] if adopted else []
-        )
-        print_json(
-            {
-                **answer,
-                "differences": plain(review.differences),
-                "void": review.void,
-                "stale": [*rivals] if adopted else [],
-            }
-        )
+        answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
+        changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
+        print_json({**answer, **changes, "stale": [*competing] if adopted else []})
         return
     screen = open_screen(as_json=False)
     if is_adopted:
@@ -196,7 +206,7 @@ def report_proposal(
             screen,
             review,
             has_new_root=proposal.root is not None,
-            stale_signers={member for members in rivals.values() for member in members},
+            stale_signers={member for members in competing.values() for member in members},
         )
         for key in outdated_keys:
             screen.say(Severity.WARNING, f"{release_keys.outdated_key_warning(key)}.")
@@ -204,26 +214,29 @@ def report_proposal(
             screen.command("To check again:", agent.home.command("doctor"))
     elif is_claimed:
         screen.say(
-            Severity.CLAIM, "The coordinator no longer accepts this machine, as the new policy requires."
+            Severity.CLAIM, "The coordinator no longer accepts this agent, as the new policy requires."
         )
         screen.command(
             "Ask a remaining member to confirm that the policy is active:", "quorumseal policy show"
         )
     elif agent.is_air_gapped:
-        screen.say(Severity.WAITING, f"You signed. {CARRY}")
+        screen.say(Severity.WAITING, f"You signed the proposal. {TRANSFER_HINT}")
     else:
-        screen.say(Severity.WAITING, f"You signed. It waits for {awaited_text(proposal, state)}.")
-        screen.command("They run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}")
+        waiting_for = awaited_text(missing_signatures(proposal, state))
+        screen.say(Severity.WAITING, f"You signed the proposal. It is waiting for {waiting_for}.")
+        screen.command(
+            "Ask them to run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}"
+        )
 
 
 def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
     """Fail for a fully signed policy that the replica lacks, unless that policy ended this agent's access."""
-    is_shut_out = agent.stale is not None and agent.stale.code == "caller.unknown"
-    if is_shut_out and own_keys(agent)[-1] not in keyring_of(proposal.policy).agents.values():
+    is_locked_out = agent.stale is not None and agent.stale.code == "caller.unknown"
+    if is_locked_out and own_keys(agent)[-1] not in keyring_of(proposal.policy).agents.values():
         return
     raise UserFacingError(
         "proposal.not_adopted",
-        "The policy is fully signed, but this machine's copy of the log does not show that it is active",
+        "The policy is fully signed, but this computer's copy of the log does not show that it is active",
         "Assume that the old policy still applies. Ask the coordinator's operator why, and then check again:",
         command=agent.home.command("policy show"),
     )
@@ -232,21 +245,22 @@ def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
 def _draw_adopted(
     agent: Agent, screen: Screen, review: ProposalReview, *, has_new_root: bool, stale_signers: set[str]
 ) -> None:
-    screen.say(Severity.PROVED, "The new policy holds.")
+    screen.say(Severity.PROVED, "The new policy is now active.")
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
     screen.command(*status_command(Viewer(options=agent.home.option, status_file=bring_status(agent))))
     if has_new_root:
-        screen.add("Its root is new. The old one counts for consumers, too, until they have run:")
+        screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")
     _draw_interrupted(agent, screen)
-    if review.void:
+    if review.invalidated:
         screen.command(
-            "To have the void releases approved afresh:", agent.home.command("request --reapprove")
+            "To request reapproval of the invalid releases:", agent.home.command("request --reapprove")
         )
 
 
 def _draw_interrupted(agent: Agent, screen: Screen) -> None:
+    """Tell the user how to resume the open requests that the new policy interrupted."""
     interrupted = find_interrupted(agent.state, agent.history, at=now())
     if lost := [ceremony_state.release for ceremony_state, is_resumable in interrupted if not is_resumable]:
         screen.say(
@@ -257,23 +271,27 @@ def _draw_interrupted(agent: Agent, screen: Screen) -> None:
         count = count_text(len(resumable), "interrupted request")
         screen.say(Severity.WAITING, f"{count} can be resumed without a second review.")
         if any(map(is_from_job, resumable)):
-            screen.add("The coordinator resumes the requests of CI jobs by itself.")
+            screen.add("The coordinator automatically resumes the requests that CI jobs made.")
         if requesters := sorted(
-            {ceremony_state.request.signer for ceremony_state in resumable if not is_from_job(ceremony_state)}
+            {ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)}
         ):
             screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
         if any(ceremony_state.ceremony.decisions for ceremony_state in resumable):
-            screen.command("Then everyone who had approved runs:", "quorumseal approve --reapprove")
+            screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
-    """Whoever changes their key signs the next root with the old one, and its policy with the new one."""
+    """Return the sources of the user's keys that are among the ``listed`` keys.
+
+    A user who is rotating their key has two: the old key signs the new root of trust, and the new key signs
+    the new policy.
+    """
     sources = filter(None, (agent.settings.key, agent.settings.next_key))
     return [source for source in sources if find_key(source) in listed]
 
 
 def _since_option(since: datetime | None) -> str:
-    """With it, a colleague's own agent checks that the revoked keys count no longer than that."""
+    """Return the ``--since`` option with which other signers' agents can check the revocation's cutoff."""
     return "" if since is None else f" --since {since.replace(tzinfo=None).isoformat().removesuffix(':00')}"
 
 
@@ -281,4 +299,4 @@ def _read_since(text: str) -> datetime:
     with suppress(ValueError, OverflowError):
         since = datetime.fromisoformat(text)
         return since.astimezone(UTC) if since.tzinfo else since.replace(tzinfo=UTC)
-    raise ArgumentTypeError("write a time in UTC like 2027-01-04 or 2027-01-04T09:00")
+    raise ArgumentTypeError("expected a date or time in UTC, like 2027-01-04 or 2027-01-04T09:00")

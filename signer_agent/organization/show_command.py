@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal policy show``."""
+"""Implements ``quorumseal policy show``, which displays or exports the current policy."""
 
 import sys
 from argparse import ArgumentParser
@@ -11,11 +11,12 @@ from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_warnings import advise
-from quorumseal.governance.review import awaited_text
+from quorumseal.governance.policy_warnings import find_warnings
+from quorumseal.governance.review import missing_signatures
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.trust import TrustFile
-from quorumseal.policy_text.formatting import all_of, expiry_text, format_log_verification_code
+from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, format_log_verification_code
+from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import list_keys
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import PolicySettings
@@ -31,7 +32,7 @@ from signer_agent.organization.screens import draw_code, draw_policy, open_scree
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
-ABOUT = "Show the policy in force in words, with its code, and what is proposed."
+ABOUT = "Show the current policy, its verification code, and any pending proposals."
 
 
 class Options(AgentOptions):
@@ -44,8 +45,10 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     form = parser.add_mutually_exclusive_group()
-    form.add_argument("--toml", action="store_true", help="write it as policy.toml, to be edited")
-    form.add_argument("--trust", action="store_true", help="write the trust file for consumers")
+    form.add_argument(
+        "--toml", action="store_true", help="print the policy as a policy.toml file for editing"
+    )
+    form.add_argument("--trust", action="store_true", help="print a trust file for your users")
     form.add_argument("--keys", action="store_true", help="list the fingerprints of all keys")
     add_agent_options(parser)
 
@@ -68,26 +71,28 @@ def run(options: Options) -> int:
 
 
 def _current_trust(agent: Agent) -> TrustFile:
-    """Return a trust file that pins the current root and policy.
+    """Return a trust file that pins the current root of trust and policy.
 
-    The file in the agent's home pins the founding root. Keys that were revoked in different incidents can add
-    up to a quorum of that root, so it must not be given to consumers. An outdated replica could also name a
-    retired root, so this fails unless the agent can synchronize.
+    The agent's own trust file pins the first root of trust, and must not be given to users: keys that were
+    stolen in different incidents can add up to a quorum of that root. An outdated replica could also name a
+    retired root, so this function fails unless the agent can synchronize with the coordinator.
     """
     if agent.is_air_gapped:
         raise UserFacingError(
             "usage.arguments",
             "An air-gapped agent cannot issue a trust file, because its copy of the log may be outdated",
-            "Ask a member whose machine reaches the coordinator to run:",
+            "Ask a member whose computer can reach the coordinator to run:",
             command="quorumseal policy show --trust > trust.json",
         )
     state = agent.sync()
-    # An honest coordinator logs a status entry daily. A hostile one could otherwise hide a new root forever.
+    # An honest coordinator logs a status entry every day. Without this check, a malicious coordinator could
+    # hide a new root of trust indefinitely by serving an old log.
     if state.witness_state.at + MAX_STATUS_AGE + MAX_CLOCK_SKEW < now():
         raise UserFacingError(
             "status.stale",
-            f"Cannot issue a trust file, because the coordinator's log ends on {time_text(state.witness_state.at)}",
-            "It may be hiding a newer policy. Tell its operator, and compare the code with a colleague:",
+            f"Cannot issue a trust file, because the log ends on {time_text(state.witness_state.at)}",
+            "The coordinator may be hiding a newer policy. Tell its operator, and compare the verification"
+            " code with a colleague. To display the code, run:",
             command=agent.home.command("policy show"),
         )
     return replace(agent.trust, root=state.root.digest, oldest_policy=state.policy.digest)
@@ -95,37 +100,32 @@ def _current_trust(agent: Agent) -> TrustFile:
 
 def _draw(agent: Agent, state: LogState) -> None:
     screen, policy, at = open_screen(as_json=False), state.policy, now()
-    whose, until = f"The policy of {state.root.organisation}", expiry_text(policy.expires)
+    subject, expiry = f"The policy of {state.root.organisation}", expiry_text(policy.expires)
     if at < policy.expires:
-        screen.say(Severity.PROVED, f"{whose} holds until {until}.")
+        screen.say(Severity.PROVED, f"{subject} is valid until {expiry}.")
     else:
-        screen.say(Severity.CRITICAL, f"{whose} ended on {until}.")
+        screen.say(Severity.CRITICAL, f"{subject} expired on {expiry}.")
     draw_policy(screen, state.root, policy, at=at)
-    draw_code(
-        screen,
-        "The code of policy and log so far, for a newcomer to compare:",
-        format_log_verification_code(state),
-    )
+    heading = "Verification code of the policy and the log, for new signers to compare:"
+    draw_code(screen, heading, format_log_verification_code(state))
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
-    for name in sorted(
-        {enrollment.name for enrollment in open_enrollments(pending, state) if enrollment.key}
-    ):
-        screen.say(
-            Severity.CLAIM,
-            f"Somebody has enrolled {'another key' if name in keyring.signing else 'keys'} as {name}",
-        )
+    for name in sorted({enrolled.name for enrolled in open_enrollments(pending, state) if enrolled.key}):
+        keys = "another key" if name in keyring.signing else "keys"
+        screen.say(Severity.CLAIM, f"Someone has enrolled {keys} under the name {name}.")
     if blocked := _blocked_names(state):
-        screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, and consumers still trust them")
+        screen.say(
+            Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, but your users still trust them."
+        )
         screen.command("To revoke them:", agent.home.command("policy sign"))
         unblock = " ".join(f"--unblock {name}" for name in blocked)
-        screen.command("Or, if they were not stolen:", agent.home.command(f"policy edit {unblock}"))
-    for proposal in open_proposals(pending, agent):
-        screen.say(
-            Severity.WAITING,
-            f"A proposal waits for {awaited_text(proposal, state) or 'the coordinator to adopt it'}",
+        screen.command(
+            "To unblock them if they were not stolen:", agent.home.command(f"policy edit {unblock}")
         )
-        screen.command("To read it:", agent.home.command(f"policy sign {name_of(proposal)}"))
+    for proposal in open_proposals(pending, agent):
+        waiting_for = awaited_text(missing_signatures(proposal, state)) or "the coordinator to adopt it"
+        screen.say(Severity.WAITING, f"A proposal is waiting for {waiting_for}.")
+        screen.command("To review it:", agent.home.command(f"policy sign {name_of(proposal)}"))
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
@@ -140,7 +140,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         else None,
         "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
         "blocked": _blocked_names(state),
-        "warnings": advise(state.root, state.policy, at=now()),
+        "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),
         "proposals": [
             {"proposal": name_of(proposal), "awaited": awaited_signers(proposal, state)}
             for proposal in proposed

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal policy sign``."""
+"""Implements ``quorumseal policy sign``, with which an administrator reviews and signs a proposal."""
 
 from argparse import ArgumentParser
 
@@ -13,7 +13,7 @@ from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.proposal_checks import (
     changes_only_log,
     check_change,
-    check_chosen,
+    check_confirmed_keys,
     check_since,
     check_sponsored,
 )
@@ -31,13 +31,13 @@ from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = """\
-Read what a proposal changes, and sign it.
+Review and sign a proposed change to the policy.
 
-If nothing is proposed, it drafts what is pending: blocked keys are revoked,
-and the keys that their owners have enrolled since take their place.
+If there is no proposal, this command drafts one from the pending key changes:
+it revokes blocked keys, and adds the keys that their owners have enrolled.
 
-With --yes, you must name another member's proposal, unless it changes only
-the log."""
+With --yes, you must specify another administrator's proposal by name, unless
+the proposal changes only the log."""
 
 
 class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
@@ -47,7 +47,7 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help="its name, as policy show lists it")
+    parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help='a proposal name from "policy show"')
     proposals.add_key_change_options(parser)
     add_yes_option(parser)
     add_agent_options(parser)
@@ -55,18 +55,24 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     edit_options = PolicyEditOptions(
-        since=options.since, chosen=frozenset(options.key), is_unattended=options.yes
+        since=options.since, confirmed=frozenset(options.key), is_unattended=options.yes
     )
     with open_agent(options) as agent:
-        if not sign_what_waits(agent, options.proposal, edit_options, yes=options.yes, as_json=options.json):
+        if not sign_pending_proposal(
+            agent, options.proposal, edit_options, yes=options.yes, as_json=options.json
+        ):
             _report_nothing(agent, as_json=options.json)
     return ExitCode.DONE
 
 
-def sign_what_waits(
+def sign_pending_proposal(
     agent: Agent, named: str | None, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> bool:
-    """Return False if nothing is proposed or pending."""
+    """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
+
+    Returns:
+        False if there is nothing to sign.
+    """
     policy_context, pending = proposals.read_memory(agent), agent.link.get_pending()
     state = policy_context.state
     _check_nothing_lost(agent, pending)
@@ -79,9 +85,9 @@ def sign_what_waits(
             if names := blocked_signers_of(skipped, state):
                 agent.warn(
                     f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
-                    " To sign it anyway, get its name from the member who proposed it."
+                    " To sign it anyway, get its name from the administrator who proposed it."
                 )
-        sound = [proposal for proposal in proposed if _is_sound(proposal, policy_context, edit_options)]
+        sound = [proposal for proposal in proposed if _can_offer(proposal, policy_context, edit_options)]
         if sound:
             proposal = _choose(agent, sound, policy_context)
             if yes:
@@ -92,8 +98,8 @@ def sign_what_waits(
                 plan_of(state.root, state.policy), edit_options, enrollments, policy_context, at=now()
             )
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
-                for each in proposed:
-                    _check(each, policy_context, edit_options)
+                for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
+                    _check(skipped, policy_context, edit_options)
                 return False
             proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, policy_context, at=now())
@@ -108,40 +114,43 @@ def sign_what_waits(
 
 
 def check_may_sign_unnamed(agent: Agent, proposal: Proposal, policy_context: PolicyContext) -> None:
-    """Refuse to sign another member's proposal that this signer has neither read nor named.
+    """Refuse to sign another administrator's proposal that the user has neither read nor named.
 
-    Otherwise a thief with one root key could propose anything and wait for a colleague's ``--yes``.
+    Otherwise, a thief with one administrator's key could propose anything and wait for someone's ``--yes``.
     """
     sponsors = sponsors_of(proposal, policy_context.state)
     if agent.settings.name in sponsors or changes_only_log(proposal, policy_context, at=now()):
         return
     raise UserFacingError(
         "proposal.unnamed",
-        "Nothing was signed, because --yes requires the name of another member's proposal",
-        "Get the name from the member who proposed the change, or read the proposal without --yes:",
+        "Nothing was signed, because --yes requires the name of another administrator's proposal",
+        "Get the name from the person who proposed the change. To review the proposal without --yes, run:",
         command=agent.home.command(f"policy sign {proposals.name_of(proposal)}"),
     )
 
 
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
-    """What a new log does not take over is gone for good, and it may be a block or a rejection."""
+    """Refuse to start a new log from a rolled-back log, whose missing entries may be blocks or rejections."""
     origin, stale = agent.state.policy.log.origin, agent.stale
-    if stale and stale.code == "log.behind" and any(e.policy.log.origin != origin for e in pending.proposals):
-        reason = "The coordinator lacks entries that this machine has, and a new log would lose them for good"
-        next_step = "Its operator must first restore the log from your copy:"
+    origins = (proposal.policy.log.origin for proposal in pending.proposals)
+    if stale and stale.code == "log.behind" and any(other != origin for other in origins):
+        reason = (
+            "The coordinator lacks entries that this computer has, and a new log would lose them permanently"
+        )
+        next_step = "The operator must first restore the log from your copy. To export your copy, run:"
         raise UserFacingError(stale.code, reason, next_step, command=stale.command)
 
 
 def _check(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> None:
     check_sponsored(proposal, policy_context, at=now())
     check_change(proposal, policy_context, at=now())
-    check_chosen(proposal, edit_options.chosen)
+    check_confirmed_keys(proposal, edit_options.confirmed)
     if edit_options.since is not None:
         check_since(proposal, policy_context, edit_options.since)
 
 
-def _is_sound(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
-    """Whether a proposal may be offered to a signer who did not name it.
+def _can_offer(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
+    """Return whether a proposal may be offered to a signer who did not specify it by name.
 
     A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
     ignore blocks, because no other policy can be adopted before it.
@@ -156,28 +165,27 @@ def _is_sound(proposal: Proposal, policy_context: PolicyContext, edit_options: P
 
 
 def _choose(agent: Agent, sound: list[Proposal], policy_context: PolicyContext) -> Proposal:
-    waiting = [
-        proposal
-        for proposal in sound
-        if agent.settings.name in awaited_signers(proposal, policy_context.state)
-    ]
+    """Return the proposal that is waiting for the user's signature. Fail if there are several."""
+    name, state = agent.settings.name, policy_context.state
+    waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:
-        reason = f"Several proposals wait for you: {all_of(map(proposals.name_of, waiting))}"
+        reason = (
+            f"Several proposals are waiting for your signature: {all_of(map(proposals.name_of, waiting))}"
+        )
+        next_step = "Specify one of them by name. To review the last one, run:"
         command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
-        raise UserFacingError("proposal.several", reason, "Name one. To read the last:", command=command)
+        raise UserFacingError("proposal.several", reason, next_step, command=command)
     return (waiting or sound)[-1]
 
 
 def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
     found = [proposal for proposal in proposed if proposals.name_of(proposal) == name]
     if not found:
-        reason = f"No open proposal has the name {shell_quote(name)}"
-        raise UserFacingError(
-            "proposal.unknown",
-            reason,
-            "See what holds, and what is proposed:",
-            command=agent.home.command("policy show"),
+        reason, command = (
+            f"There is no open proposal named {shell_quote(name)}",
+            agent.home.command("policy show"),
         )
+        raise UserFacingError("proposal.unknown", reason, "To list the open proposals, run:", command=command)
     return found[0]
 
 
@@ -186,5 +194,7 @@ def _report_nothing(agent: Agent, *, as_json: bool) -> None:
         print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
         return
     screen = open_screen(as_json=False)
-    screen.say(Severity.FACT, "Nothing is proposed, and no key waits to be listed or revoked.")
-    screen.command("To propose something:", agent.home.command("policy edit"))
+    screen.say(
+        Severity.FACT, "There are no proposals to sign, and no keys are waiting to be added or revoked."
+    )
+    screen.command("To propose a change:", agent.home.command("policy edit"))

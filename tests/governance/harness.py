@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The people of ``tests.harness.in_memory_org``, founded from a ``policy.toml``."""
+"""The people of ``tests.harness.in_memory_org``, in an organization created from a ``policy.toml``."""
 
 from collections.abc import Callable
 from typing import Any, Final
@@ -9,10 +9,11 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_founding
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.errors import PolicyError
+from quorumseal.governance.facts import PolicyError
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import PolicyContext, load_policy_context
 from quorumseal.kernel.documents import write_payload
+from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.rules.proposals import Enrollment, Proposal, sign_proposal
 from tests.harness.documents import START
 from tests.harness.in_memory_org import InMemoryOrg
@@ -61,7 +62,7 @@ JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
 
 
 def enrollment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
-    """``carol/2`` is her next laptop."""
+    """Return the enrollment of a labeled key. For example, ``carol/2`` is the key on her second laptop."""
     usual = Enrollment(
         organisation="acme",
         name=owner(label),
@@ -81,9 +82,10 @@ def with_policy(proposal: Proposal, **changes: Any) -> Proposal:
 
 
 def error_of(work: Callable[[], object]) -> str:
+    """Return the message of the ``PolicyError`` that a function must raise."""
     with pytest.raises(PolicyError) as caught:
         work()
-    return str(caught.value)
+    return explain_policy_error(caught.value).reason
 
 
 class OrgFromPolicyFile(InMemoryOrg):
@@ -92,12 +94,12 @@ class OrgFromPolicyFile(InMemoryOrg):
         assert first.root is not None
         super().__init__(
             first.root,
-            **{each: getattr(first.policy, each) for each in ("signers", "rules", "log", "notes", "expires")},
+            **{name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes", "expires")},
         )
 
     @property
     def memory(self) -> PolicyContext:
-        """What a signer with a new laptop knows, who has only the witnesses' evidence of earlier times."""
+        """The context of a signer with a new laptop, whose only evidence of past times is from witnesses."""
         return load_policy_context(self.state, self.store, lambda _: 0)
 
     def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:

@@ -67,18 +67,18 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
 @pytest.mark.parametrize(
     ("enrolled", "wishes", "says"),
     [
-        ([], {"add": {"eve": names("")}}, "eve has no key: they must join first"),
+        ([], {"add": {"eve": names("")}}, "eve has no key, and must join"),
         ([enrollment("eve", key=None)], {"add": {"eve": names("")}}, "eve has no key"),
         ([enrollment("eve", key=key("bob"))], {"add": {"eve": names("")}}, "eve has no key"),
         (
             [enrollment("eve"), enrollment("eve/2")],
             {"add": {"eve": names("")}},
-            "Several have enrolled as eve",
+            "More than one set of keys has been enrolled as eve",
         ),
-        ([], {"remove": names("eve")}, "has no eve to remove"),
+        ([], {"remove": names("eve")}, "Cannot remove eve"),
         ([], {"remove": names("alice carol")}, "the policy could never change again"),
         ([], {"revoke": names("alice carol")}, "the policy could never change again"),
-        ([], {"revoke": names("eve")}, "No policy has listed a signer or key eve"),
+        ([], {"revoke": names("eve")}, "No policy has ever listed a signer or key eve"),
     ],
 )
 def test_a_wish_that_cannot_be_is_refused(
@@ -90,7 +90,7 @@ def test_a_wish_that_cannot_be_is_refused(
 def test_of_two_enrollments_the_named_one_is_taken() -> None:
     chosen = frozenset({fingerprint(key("eve/2"))})
     added = OrgFromPolicyFile().wish(
-        enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, chosen=chosen
+        enrollment("eve"), enrollment("eve/2"), add={"eve": names("")}, confirmed=chosen
     )
     assert holds(added, "eve", "eve/2 eve/2/witness")
 
@@ -182,7 +182,7 @@ def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_r
 def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
     org = OrgFromPolicyFile()
     org.grant(SPARE)
-    laptop, spare = ({"revoke": frozenset({fingerprint(key(each))})} for each in ("carol", "carol/spare"))
+    laptop, spare = ({"revoke": frozenset({fingerprint(key(label))})} for label in ("carol", "carol/spare"))
     assert holds(org.wish(enrollment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness")
     assert holds(org.wish(enrollment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness")
     assert revoked(org.wish(**laptop)) == key_ids("carol carol/witness")
@@ -231,6 +231,6 @@ def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:
     read_out = frozenset({fingerprint(key("carol/2"))})
     assert holds(org.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     org.block("carol", "alice bob")
-    assert "Only the coordinator says" in error_of(lambda: org.wish(false, is_unattended=True))
-    assert "would not list the key" in error_of(lambda: org.wish(false, chosen=read_out))
-    assert holds(org.wish(new, is_unattended=True, chosen=read_out), "carol", "carol/2 carol/2/witness")
+    assert "Only the coordinator claims" in error_of(lambda: org.wish(false, is_unattended=True))
+    assert "does not list the key" in error_of(lambda: org.wish(false, confirmed=read_out))
+    assert holds(org.wish(new, is_unattended=True, confirmed=read_out), "carol", "carol/2 carol/2/witness")

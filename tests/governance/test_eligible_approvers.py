@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One seating says whom a rule cannot do without.  One for each person would take minutes."""
+"""Compares the fast search for indispensable approvers with removing each person in turn."""
 
 from itertools import combinations_with_replacement
 
 from quorumseal.frozen import replace
-from quorumseal.governance.eligible_approvers import can_be_filled, indispensable
+from quorumseal.governance.eligible_approvers import can_reach_quorum, indispensable
 from quorumseal.kernel.signers import Signer
 from tests.governance.harness import first_proposal
 from tests.harness.documents import need
@@ -17,10 +17,10 @@ def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> No
             Signer(name=f"p{number}", machine=False, roles=frozenset(roles), keys=())
             for number, roles in enumerate(team)
         ]
-        if can_be_filled(rule, signers):
+        if can_reach_quorum(rule, signers):
             needed = [
                 signer.name
                 for signer in signers
-                if not can_be_filled(rule, [other for other in signers if other != signer])
+                if not can_reach_quorum(rule, [other for other in signers if other != signer])
             ]
             assert indispensable(rule, signers) == needed, team

@@ -6,12 +6,12 @@ from datetime import timedelta
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import read_founders, rehearse_founding
+from quorumseal.governance.bootstrap import preview_first_policy, read_founders
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.proposal_checks import MAX_POLICY_LIFE, check_change, check_founding
+from quorumseal.governance.proposal_checks import MAX_POLICY_LIFETIME, check_change, check_founding
 from quorumseal.kernel.signers import MAX_SIGNERS
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy
 from tests.harness.documents import DAY, START, names
@@ -21,7 +21,7 @@ from tests.kernel.results import MALFORMED, answer
 ALICES_KEYS = (key("alice"), key("alice/witness"))
 
 
-@pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFE + DAY], ids=["expired", "too long"])
+@pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFETIME + DAY], ids=["expired", "too long"])
 def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(lifetime: timedelta) -> None:
     org = OrgFromPolicyFile()
     proposal = with_policy(org.wish(), expires=org.now + lifetime)
@@ -47,7 +47,7 @@ def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
 def test_a_founder_refuses_a_founding_without_a_root() -> None:
     proposal = replace(first_proposal(), root_payload=None)
     error = error_of(lambda: check_founding(proposal, "acme", "alice", ALICES_KEYS, at=START))
-    assert "does not found acme" in error
+    assert "does not create acme" in error
 
 
 def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_key() -> None:
@@ -68,21 +68,21 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "says"),
     [
-        ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys names zoe"),
-        ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] names zoe"),
+        ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys lists zoe"),
+        ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] lists zoe"),
         (
             'approval_order = ["engineering", "security"]',
             'approval_order = ["engineering", "legal"]',
-            "turns names legal",
+            "approval_order lists legal",
         ),
     ],
 )
 def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:
     config = read_policy_config(FILE.replace(old, new))
-    assert says in error_of(lambda: rehearse_founding(config, at=START))
+    assert says in error_of(lambda: preview_first_policy(config, at=START))
 
 
 def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:
     machines = "".join(f"machine{number} = []\n" for number in range(MAX_SIGNERS - 1))
     file = FILE.replace("[machines]\n", f"[machines]\n{machines}")
-    assert "room for 1,000 signers" in error_of(lambda: read_founders(file))
+    assert "at most 1,000 signers" in error_of(lambda: read_founders(file))

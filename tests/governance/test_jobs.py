@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The policy's lines for jobs and accounts."""
+"""Tests the CI jobs and accounts in a policy."""
 
 import pytest
 
@@ -7,6 +7,7 @@ from quorumseal.governance.key_share_holders import check_needed
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
+from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.summary import describe
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
 from tests.harness.documents import names
@@ -17,17 +18,17 @@ WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["jobs"]').replace(
 )
 WITH = WITHOUT + FakeOidcIssuer().policy_lines("rita", "ci")
 JOB = (
-    ".github/workflows/release.yml of github.com/acme/widget (number 456789) asks for widget through ci, "
-    "on the word of https://issuer.example (github)"
+    ".github/workflows/release.yml in github.com/acme/widget (repository ID 456789) can request releases of "
+    "widget through ci, with a token from https://issuer.example (github)."
 )
-ACCOUNT = "rita is number 583231 at github.com"
+ACCOUNT = "rita has the account ID 583231 at github.com."
 
 
 def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
     was, now = first_proposal(old), first_proposal(new)
     assert was.root is not None
     found = compare_policies(was.root, was.policy, was.root, now.policy)
-    return [(change.about, change.text, change.weakens) for change in found]
+    return [(change.about, change_text(change), change.weakens) for change in found]
 
 
 def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
@@ -42,11 +43,14 @@ def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
 def test_founders_read_the_job_and_the_accounts() -> None:
     first = first_proposal(WITH)
     assert first.root is not None
-    assert {("job", JOB), ("account", ACCOUNT)} <= {*describe(first.root, first.policy)}
+    assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe(first.root, first.policy)}
 
 
 def test_a_new_job_or_account_weakens() -> None:
-    assert differences(WITHOUT, WITH) == [("job", JOB, True), ("account", ACCOUNT, True)]
+    assert differences(WITHOUT, WITH) == [
+        ("job", f"Add a trusted CI job: {JOB}", True),
+        ("account", f"Add a trusted CI account: {ACCOUNT}", True),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -65,11 +69,11 @@ def test_a_new_job_or_account_weakens() -> None:
 )
 def test_no_field_of_a_job_or_account_changes_unsaid(was: str, now: str) -> None:
     gone, new = differences(WITH, WITH.replace(was, now))
-    assert (gone[1].startswith("no longer: "), gone[2], new[2]) == (True, False, True)
+    assert (gone[1].startswith("Remove a trusted CI "), gone[2], new[2]) == (True, False, True)
 
 
 def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
-    said = "ci", "needs no token any more, though the coordinator has its key", True
+    said = "ci", "Stop requiring a CI token for ci, although the coordinator has its key.", True
     assert differences(WITH, WITHOUT)[-1] == said
 
 
@@ -88,11 +92,11 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ('duration = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
         ("[root]", '[witnesses]\nmembers = ["alice", "ci"]\n[root]', "ci cannot be a witness"),
         ("engineering = 1, security = 1 }\nrequesters", "security = 1 }\nrequesters", "and release alone"),
-        ('"managers", "jobs"', '"managers"', "No rule lets ci ask for a release of widget"),
-        ("[jobs.widget]", "[jobs.gizmo]", "No rule lets ci ask for a release of gizmo"),
+        ('"managers", "jobs"', '"managers"', "No rule allows ci to request a release of widget"),
+        ("[jobs.widget]", "[jobs.gizmo]", "No rule allows ci to request a release of gizmo"),
         ('machine = "ci"', 'machine = "rita"', "no such machine"),
         ('rita = "583231"', 'ci = "583231"', "no such person"),
-        ('rita = "583231"', 'rita = "583231"\npat = "583231"', "2 people have the account 583231"),
+        ('rita = "583231"', 'rita = "583231"\npat = "583231"', "2 people have the same account ID 583231"),
         ('rita = "583231"', 'rita = "Rita-at-Acme"', "an account must look like"),
         ('accounts."github.com"', 'accounts."https://github.com"', "an account must look like"),
         ("https://issuer.example", "http://issuer.example", "the issuer of the CI job"),
@@ -113,4 +117,4 @@ def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: st
 def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
     policy = first_proposal(WITH).policy
     check_needed(names("alice carol"), 2, policy)
-    assert "ci can hold no share" in error_of(lambda: check_needed(names("alice ci"), 2, policy))
+    assert "ci cannot hold a key share" in error_of(lambda: check_needed(names("alice ci"), 2, policy))

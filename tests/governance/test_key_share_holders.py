@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The root signs a key in shares only if its holders made it, and reads what becomes of it."""
+"""Administrators sign a threshold key only if its holders generated it, and are told when they change."""
 
 from typing import Any
 
@@ -13,6 +13,8 @@ from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
@@ -26,7 +28,7 @@ LISTED = (ReleaseKey(key=key("release"), products=names("widget")),)
 def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int = 2) -> KeyShareHolders:
     agents = agents_of(names(who), org.state.policy)
     said = confirmation_text("acme", key("release").id, needed, agents, FIRST_HEAD)
-    signed = tuple(secret(f"{each}/witness").sign(said) for each in who.split())
+    signed = tuple(secret(f"{name}/witness").sign(said) for name in who.split())
     making = DkgAttestation(dealings=FIRST_HEAD, confirmations=signed)
     return KeyShareHolders(
         key=key("release").id, names=names(who), needed=needed, one_administrator=frozenset(), making=making
@@ -46,6 +48,12 @@ def reviewed(org: OrgFromPolicyFile, *enrollments: Enrollment, **wishes: Any) ->
     return review_change(checked(org, *enrollments, **wishes), org.memory, at=org.now)
 
 
+def review_text(review: ProposalReview) -> str:
+    """Return the changes and warnings of a review. As on the screen, "!" marks a change that weakens."""
+    changes = [f"{'!' if change.weakens else '·'} {change_text(change)}" for change in review.differences]
+    return "\n".join([*changes, *notice_texts(review.warnings)])
+
+
 def sharing() -> tuple[OrgFromPolicyFile, KeyShareHolders]:
     org = OrgFromPolicyFile()
     holders = made_by(org)
@@ -56,7 +64,7 @@ def sharing() -> tuple[OrgFromPolicyFile, KeyShareHolders]:
 def test_a_key_is_in_shares_only_if_the_agents_of_all_its_holders_signed_that() -> None:
     org = OrgFromPolicyFile()
     honest = made_by(org)
-    assert "each has signed that they made it" in str(reviewed(org, holders=honest).differences)
+    assert "they generated the key together" in review_text(reviewed(org, holders=honest))
     making, other = honest.making, (ReleaseKey(key=key("own"), products=names("widget")),)
     for wishes in (
         {"holders": replace(honest, key=key("own").id), "listed": other},
@@ -84,30 +92,32 @@ def test_a_key_that_was_on_a_machine_cannot_be_said_to_be_in_shares() -> None:
 def test_holders_of_one_role_cannot_be_enough() -> None:
     org = OrgFromPolicyFile()
     holders = made_by(org, "alice bob carol")
-    assert "The 2 holders in engineering could sign" in error_of(lambda: checked(org, holders=holders))
+    assert "The 2 holders in the engineering role could sign" in error_of(
+        lambda: checked(org, holders=holders)
+    )
 
 
 def test_people_hear_how_few_could_sign() -> None:
     org = OrgFromPolicyFile(FILE.replace("engineering = 1", "engineering = 2", 1))
     review = reviewed(org, holders=replace(made_by(org), one_administrator=names("alice rita")))
-    assert "Who administers the machines of alice and rita could sign alone" in review.warnings
-    assert "2 holders could sign what takes 3 people to approve" in review.warnings
+    assert "the computers of alice and rita could sign with the release key alone" in review_text(review)
+    assert "2 holders could sign with the release key, although a release requires 3" in review_text(review)
 
 
 @pytest.mark.parametrize(
     ("holding", "needed", "remove", "said"),
     [
-        ("alice carol ci", 2, "", "a share goes to a new agent of ci', weakens=True"),
-        ("alice carol rita", 2, "rita", "2 of the agents of alice and carol sign"),
-        ("alice dan ci", 2, "", "carol and rita left with shares"),
+        ("alice carol ci", 2, "", "! Give a key share to a new agent of ci."),
+        ("alice carol rita", 2, "rita", "2 of the agents of alice and carol can sign"),
+        ("alice dan ci", 2, "", "carol and rita may still have their key shares"),
         ("alice carol rita", 3, "", "2 holders can still sign with their old shares"),
-        ("alice carol rita", 3, "rita", "signs nothing any more"),
+        ("alice carol rita", 3, "rita", "the release key could no longer sign"),
     ],
 )
 def test_people_hear_what_other_holders_mean(holding: str, needed: int, remove: str, said: str) -> None:
     org, holders = sharing()
     changed = replace(holders, names=names(holding), needed=needed)
-    assert said in repr(reviewed(org, holders=changed, remove=names(remove)))
+    assert said in review_text(reviewed(org, holders=changed, remove=names(remove)))
 
 
 def test_a_holders_new_agent_weakens_the_policy() -> None:
@@ -120,8 +130,8 @@ def test_holders_stay_with_their_key_and_go_with_it() -> None:
     org, holders = sharing()
     org.grant(renew=True)
     assert org.settings.holders == holders
-    assert "holders" in dict(describe(org.state.root, org.state.policy))
-    assert "no key is shared" in str(reviewed(org, listed=()).differences)
+    assert "Key shares" in dict(describe(org.state.root, org.state.policy))
+    assert "there is no threshold key" in review_text(reviewed(org, listed=()))
 
 
 def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_holders() -> None:
@@ -129,6 +139,6 @@ def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_ho
     settings = org.state.policy.notes
     org.change_by_newer_version()
     org.change_by_newer_version(notes=settings)
-    warnings = str(reviewed(org, holders=replace(holders, names=names("alice dan ci"))).warnings)
-    assert "carol and rita left with shares" in warnings
+    warnings = review_text(reviewed(org, holders=replace(holders, names=names("alice dan ci"))))
+    assert "carol and rita may still have their key shares" in warnings
     assert "cannot read an earlier policy" in warnings

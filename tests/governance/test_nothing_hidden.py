@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Change every field of a root and a policy, in every way: it is refused, or the screen is another."""
+"""Changes every field of a root and a policy, and checks that the text on screen changes or a check fails."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,6 +13,7 @@ from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.proposal_checks import check_change, check_founding
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
+from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import expiry_text
 from quorumseal.policy_text.summary import describe
 from quorumseal.proofs.strict_json.document import JsonValue
@@ -26,7 +27,7 @@ from tests.harness.keys import key
 pytestmark = [pytest.mark.slow, pytest.mark.exploration]
 
 _ALIKE = ("bob", "carol", "dan", "pat", "rita", "acme/bob", "acme/carol", "acme/dan", "acme/rita")
-"""Mutants of alice and of ci stand for theirs."""
+"""These signers are not mutated, because the mutants of alice and ci cover the same cases."""
 _HIDDEN: JsonValue = {"x": 1}
 _TEXTS = (
     *("mallory", "dan", "security", "everyone", "hold", "acme/mallory", "acme/ci", digest_of(b"other")),
@@ -56,16 +57,16 @@ _NEW_ITEMS: tuple[Any, ...] = (
 def mutants(value: JsonValue, path: str = "") -> Iterator[tuple[str, JsonValue]]:
     if isinstance(value, dict):
         yield from ((f"{path}.{name}", {**value, name: _HIDDEN}) for name in ("notes", "hidden"))
-        for name, each in value.items():
-            yield from ((where, {**value, name: new}) for where, new in mutants(each, f"{path}.{name}"))
+        for name, item in value.items():
+            yield from ((where, {**value, name: new}) for where, new in mutants(item, f"{path}.{name}"))
     elif isinstance(value, list):
         yield from ((path, [*value, new]) for new in _NEW_ITEMS)
-        for index, each in enumerate(value):
-            if isinstance(each, dict) and each.get("name") in _ALIKE:
+        for index, item in enumerate(value):
+            if isinstance(item, dict) and item.get("name") in _ALIKE:
                 continue
             yield path, [*value[:index], *value[index + 1 :]]
             yield from (
-                (where, [*value[:index], new, *value[index + 1 :]]) for where, new in mutants(each, path)
+                (where, [*value[:index], new, *value[index + 1 :]]) for where, new in mutants(item, path)
             )
     elif isinstance(value, int):
         yield from (
@@ -90,8 +91,8 @@ def mutated(proposal: Proposal) -> Iterator[tuple[str, Proposal]]:
 def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
     def screen(proposal: Proposal) -> object:
         roots = [
-            check_founding(proposal, "acme", each, (key(each), key(f"{each}/witness")), at=START)
-            for each in ("alice", "ci")
+            check_founding(proposal, "acme", name, (key(name), key(f"{name}/witness")), at=START)
+            for name in ("alice", "ci")
         ]
         return describe(roots[0], proposal.policy), expiry_text(proposal.policy.expires)
 
@@ -109,17 +110,19 @@ def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
     org.grant(revoke=names("dan"))
     state, honest = org.state, org.wish(renew_root=True)
     assert honest.root is not None
-    said, unsaid, taken = (
-        compare_policies(state.root, state.policy, honest.root, honest.policy),
-        set[str](),
-        set[str](),
-    )
+
+    def screen(proposal: Proposal) -> list[str]:
+        """Compare the sentences and not the facts, so that a fact that a template omits is also caught."""
+        changes = compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy)
+        return [change_text(change) for change in changes]
+
+    said, unsaid, taken = screen(honest), set[str](), set[str]()
     for path, proposal in mutated(honest):
-        if compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy) == said:
+        if screen(proposal) == said:
             unsaid.add(path)
             with suppress(QuorumsealError):
                 check_change(proposal, org.memory, at=org.now)
                 taken.add(path)
     assert taken == set()
-    # Auditors read differences without the checks.  These are the past, which every witness checks.
+    # Auditors see the differences without the checks. These fields link to the past, which witnesses verify.
     assert unsaid - taken == {"policy.history", "policy.root", "policy.seen", "root.previous"}

@@ -9,6 +9,7 @@ from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.kernel.signers import Key
+from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import key_text
 from quorumseal.policy_text.summary import describe, list_keys
 from tests.governance.harness import FILE, first_proposal
@@ -23,8 +24,8 @@ ROOT: Root = FIRST.root
 
 def lines(old: Policy, new: Policy, root: Root = ROOT) -> list[str]:
     return [
-        f"{'!' if policy.weakens else '·'} {policy.about}: {policy.text}"
-        for policy in compare_policies(ROOT, old, root, new)
+        f"{'!' if change.weakens else '·'} {change_text(change)}"
+        for change in compare_policies(ROOT, old, root, new)
     ]
 
 
@@ -60,7 +61,7 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
 def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bool) -> None:
     other = first_proposal(FILE.replace(lax, strict))
     assert other.root is not None
-    assert any(policy.weakens for policy in compare_policies(other.root, other.policy, ROOT, POLICY))
+    assert any(change.weakens for change in compare_policies(other.root, other.policy, ROOT, POLICY))
     back = compare_policies(ROOT, POLICY, other.root, other.policy)
     assert back
     assert any(change.weakens for change in back) == is_back_weaker
@@ -72,32 +73,32 @@ def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
         replace(release, products=names("widget")),
         replace(revoke, action=release.action, products=names("gadget new")),
     )
-    any_two = "needs any 2 people; anybody may ask, and also approve"
+    any_two = "Requires any 2 people. The requester can be one of the approvers. Anyone can request it."
     found = lines(POLICY, replace(POLICY, rules=moved))
-    assert [each.partition(" (was: ")[0] for each in found] == [
-        f"! release: of gadget {any_two}",
-        f"! release: of new {any_two}",
-        "! revoke: of gadget and widget has no rule",
-        f"· {emergency.action}: of gadget has no rule",
+    assert [line.partition(" Old rule: ")[0] for line in found] == [
+        f"! Change the release rule for gadget. New rule: {any_two}",
+        f"! Add a release rule for new. {any_two}",
+        "! Remove the revoke rule for gadget and widget.",
+        f"· Remove the {emergency.action} rule for gadget.",
     ]
 
 
 def test_people_and_keys_that_come_and_go_are_named() -> None:
-    others = [each for each in POLICY.signers if each.name not in ("dan", "rita")]
+    others = [listed for listed in POLICY.signers if listed.name not in ("dan", "rita")]
     new = replace(
         POLICY,
         signers=(*others, signer("dan/2", "security", machine=True), signer("eve", "legal")),
         revoked_keys=revoked_keys("dan old"),
     )
     assert lines(POLICY, new) == [
-        "! dan: a machine in security (was: a person in security)",
-        "! eve: joins as a person in legal, not in everyone",
-        "· rita: leaves",
-        f"· dan: key revoked: {fingerprint(key('dan'))}",
-        f"! dan: new key {fingerprint(key('dan/2'))}",
-        f"! eve: new key {fingerprint(key('eve'))}",
-        f"· rita: key removed: {fingerprint(key('rita'))}",
-        f"· revoked key: {key('old').id} (never listed)",
+        "! Change dan from a signer with the security role to a machine signer with the security role.",
+        "! Add eve as a signer with the legal role (excluded from the everyone role).",
+        "· Remove the signer rita.",
+        f"· Revoke dan's signing key: {fingerprint(key('dan'))}",
+        f"! Add a new signing key for dan: {fingerprint(key('dan/2'))}",
+        f"! Add a new signing key for eve: {fingerprint(key('eve'))}",
+        f"· Remove rita's signing key without revoking it: {fingerprint(key('rita'))}",
+        f"· Revoke the key {key('old').id} (never listed).",
     ]
 
 
@@ -107,24 +108,28 @@ SEAL = ReleaseKey(key=key("seal"), products=names("widget"))
 @pytest.mark.parametrize(
     ("old", "new", "begins"),
     [
-        ({"revoked_keys": revoked_keys("old")}, {}, "! revoked key: sha256:"),
+        ({"revoked_keys": revoked_keys("old")}, {}, "! Undo the revocation of the key sha256:"),
         (
             {"revoked_keys": revoked_keys("old")},
             {"revoked_keys": revoked_keys("old", POLICY.digest)},
-            "· revoked key",
+            "· Change the last release that remains valid",
         ),
-        ({}, {"release_keys": (SEAL,)}, "! release key: SHA256:"),
-        ({"release_keys": (SEAL,)}, {}, "· release key: removed"),
+        ({}, {"release_keys": (SEAL,)}, "! Add a release key: SHA256:"),
+        ({"release_keys": (SEAL,)}, {}, "· Remove a release key"),
         (
             {"release_keys": (SEAL,)},
             {"release_keys": (replace(SEAL, products=names("")),)},
-            "· release key: SHA256:",
+            "· Change the products of a release key (previously widget): SHA256:",
         ),
-        ({}, {"log": replace(POLICY.log, origin="acme/2")}, "! log: acme/2 (was: acme/1)"),
+        (
+            {},
+            {"log": replace(POLICY.log, origin="acme/2")},
+            "! Replace the log acme/1 with the new log acme/2.",
+        ),
         (
             {},
             {"expires": POLICY.expires + timedelta(hours=1)},
-            "· holds until: 4 Jan 2028, 01:00 UTC (was: 4 Jan",
+            "· Change the policy's expiry from 4 Jan 2028 to 4 Jan 2028, 01:00 UTC.",
         ),
     ],
 )
@@ -136,9 +141,9 @@ def test_what_no_file_says_is_said_too(old: dict[str, Any], new: dict[str, Any],
 def test_a_key_that_only_the_root_gains_or_loses_is_said() -> None:
     root = replace(ROOT, signers=(signer("alice/2", "root"), *ROOT.signers[1:]))
     assert lines(POLICY, POLICY, root) == [
-        "· root: is renewed; still any 2 of alice, bob and carol",
-        f"! root: new key of alice, for the root alone: {fingerprint(key('alice/2'))}",
-        f"· root: no longer has a key of alice: {fingerprint(key('alice'))}",
+        "· Renew the root of trust. The administrators are still any 2 of alice, bob, and carol.",
+        f"! Add a key for alice that is used only to sign policy changes: {fingerprint(key('alice/2'))}",
+        f"· Remove a key of alice from the root of trust: {fingerprint(key('alice'))}",
     ]
 
 
@@ -156,14 +161,14 @@ def test_keys_are_listed_with_their_owners() -> None:
         f"{key_text(key('bob'))} (blocked)",
         key_text(key("bob/witness")),
     )
-    assert described["machine"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
-    assert described["release key"] == f"{key_text(key('seal'))} signs widget for other tools"
+    assert described["Machine signer"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
+    assert described["Release key"] == f"{key_text(key('seal'))} signs widget for other tools."
 
 
 def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
     sourced = first_proposal(f'{FILE}\n[sources]\nwidget = "github.com/acme/widget"').policy
-    said = "widget is built from github.com/acme/widget"
-    assert ("source", said) in describe(ROOT, sourced)
+    said = "widget must be built from github.com/acme/widget"
+    assert ("Source", f"{said}.") in describe(ROOT, sourced)
     for old, new, mark in (POLICY, sourced, "·"), (sourced, POLICY, "!"):
         (line,) = lines(old, new)
         assert line.startswith(mark)
@@ -172,7 +177,7 @@ def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
 
 def test_what_no_policy_file_can_say_is_marked() -> None:
     said = lines(POLICY, POLICY, replace(ROOT, notes={"hidden": 1}))
-    assert "! besides: something changes that no policy.toml can say" in said
+    assert "! Change a part of the root of trust that Quorumseal cannot display." in said
 
 
 def test_a_span_is_said_in_plain_or_in_business_time() -> None:
@@ -187,4 +192,4 @@ def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> 
     (change,) = compare_policies(ROOT, POLICY, ROOT, newer)
     assert (change.about, change.weakens) == ("settings", True)
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
-    assert {"settings", "deadline"} & dict(describe(ROOT, newer)).keys() == {"settings"}
+    assert {"Settings", "Deadline"} & dict(describe(ROOT, newer)).keys() == {"Settings"}

@@ -30,16 +30,19 @@ def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"signing": {**KEYS.signing, "alice": (key("mallory"),)}}, "does not list the keys of this home"),
-        ({"signing": {**KEYS.signing, "alice": (key("alice"), key("mallory"))}}, "and no others, for alice"),
-        ({"agents": {**KEYS.agents, "alice": key("mallory")}}, "does not list the keys of this home"),
+        ({"signing": {**KEYS.signing, "alice": (key("mallory"),)}}, "does not list exactly your keys"),
+        (
+            {"signing": {**KEYS.signing, "alice": (key("alice"), key("mallory"))}},
+            "your keys under the name alice",
+        ),
+        ({"agents": {**KEYS.agents, "alice": key("mallory")}}, "does not list exactly your keys"),
         (
             {"signing": {**KEYS.signing, "dan": (key("dan"), key("mallory"))}},
-            "keys for dan that no join makes",
+            'keys for dan that "join" cannot have',
         ),
-        ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, "keys for dan that no join makes"),
+        ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, 'keys for dan that "join" cannot have'),
         ({"signing": {**KEYS.signing, "dan": (Key(scheme="odd", public="x"),)}}, "cannot use"),
-        ({"revoked": revoked_keys("alice/next")}, "cannot be shown whole"),
+        ({"revoked": revoked_keys("alice/next")}, "cannot be displayed in full"),
     ],
 )
 def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
@@ -54,12 +57,14 @@ def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
     hostile = draft(
         replace(plan_of(FIRST.root, FIRST.policy), release_keys=(listed,)), KEYS, DraftBase(), at=START
     )
-    assert "after the founding" in error_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+    assert "after the organization has been created" in error_of(
+        lambda: check_founding(hostile, "acme", "alice", OWN, at=START)
+    )
 
 
 def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -> None:
     assert check_founding(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
-    assert "does not found other" in error_of(lambda: check_founding(FIRST, "other", "alice", OWN, at=START))
+    assert "does not create other" in error_of(lambda: check_founding(FIRST, "other", "alice", OWN, at=START))
     for at in (START + 400 * DAY, START - 400 * DAY):
         assert "not within the next two years" in error_of(
             partial(check_founding, FIRST, "acme", "alice", OWN, at=at)
@@ -79,9 +84,9 @@ def test_a_revoked_key_never_counts_for_more_than_before() -> None:
             lambda: check_change(with_policy(honest, revoked_keys=revoked), org.memory, at=org.now)
         )
 
-    assert "count for more than it does now" in error(first)
-    assert "count for more than it does now" in error(first, replace(second, good_until=head))
-    assert "one key twice" in error(first, replace(second, good_until=head), second)
+    assert "revoked key valid again" in error(first)
+    assert "revoked key valid again" in error(first, replace(second, good_until=head))
+    assert "same key twice" in error(first, replace(second, good_until=head), second)
 
 
 def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
@@ -110,7 +115,7 @@ def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
 
 
 def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
-    """Witnesses follow such a log (W5), and verifiers would believe a release under that policy."""
+    """Witnesses follow such a log (W5), and verifiers would accept a release under that policy."""
     org = OrgFromPolicyFile()
     honest = log_change(org, "acme/2")
     hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
@@ -133,8 +138,8 @@ def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whol
     org = OrgFromPolicyFile()
     added = org.wish(enrollment("eve"), add={"eve": names("security")})
     new_root = org.signed(org.wish(enrollment("carol/2"), add={"carol": names("")}), "alice")
-    for each in (org.signed(added, "alice"), new_root):
-        check_sponsored(each, org.memory, at=org.now)
+    for sponsored in (org.signed(added, "alice"), new_root):
+        check_sponsored(sponsored, org.memory, at=org.now)
     hostile = [
         added,
         with_policy(log_change(org), expires=org.now + 700 * DAY),
@@ -142,7 +147,9 @@ def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whol
         org.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
     ]
     for proposal in hostile:
-        assert "No member of the root" in error_of(partial(check_sponsored, proposal, org.memory, at=org.now))
+        assert "No policy administrator" in error_of(
+            partial(check_sponsored, proposal, org.memory, at=org.now)
+        )
 
 
 def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:

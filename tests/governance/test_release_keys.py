@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Release keys in policy.toml, and on the screen of those who sign it (A5)."""
+"""Tests release keys in policy.toml, and how they are shown to the administrators (A5)."""
 
 import pytest
 
@@ -9,8 +9,9 @@ from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config, write_release_key
-from quorumseal.governance.satisfiability import check_plan
+from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.policy_text.changes import change_text
 from tests.governance.harness import OrgFromPolicyFile, error_of
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
@@ -28,31 +29,34 @@ def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     config = read_policy_config(
         write_policy_config(plan_of(ROOT, replace(POLICY, release_keys=listing(label))))
     )
-    check_plan(config, is_founding=False)
+    check_policy_config(config, is_first_policy=False)
     assert config.release_keys == listing(label)
 
 
 @pytest.mark.parametrize(
     ("lines", "says"),
     [
-        (write_release_key(*listing(products="nothing")), "no rule is for a release of it"),
+        (write_release_key(*listing(products="nothing")), "which has no release rule"),
         (write_release_key(*listing(products="")), "must name a product"),
         (write_release_key(*listing()) + write_release_key(*listing("other")), "2 release keys for widget"),
-        (write_release_key(*listing("dan/phone")), "as ssh-add -L shows it"),
-        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "as ssh-add -L shows it"),
-        ('[[release_key]]\nkey = "ssh-ed25519 !"', "as ssh-add -L shows it"),
+        (write_release_key(*listing("dan/phone")), "that ssh-add -L prints"),
+        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "that ssh-add -L prints"),
+        ('[[release_key]]\nkey = "ssh-ed25519 !"', "that ssh-add -L prints"),
     ],
-    ids=lambda each: each[-24:],
+    ids=lambda text: text[-24:],
 )
 def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
-    assert says in error_of(lambda: check_plan(read_policy_config(PLAN + lines), is_founding=False))
+    assert says in error_of(
+        lambda: check_policy_config(read_policy_config(PLAN + lines), is_first_policy=False)
+    )
 
 
 def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
-    old, new = (replace(POLICY, release_keys=listing(products=each)) for each in ("widget", "widget toy"))
+    old, new = (replace(POLICY, release_keys=listing(products=text)) for text in ("widget", "widget toy"))
     [shown] = compare_policies(ROOT, old, ROOT, new)
     assert shown.weakens
-    assert "whoever can release one of these can release all (was: widget)" in shown.text
+    assert "whoever can release one of these products can release all of them" in change_text(shown)
+    assert "(previously widget)" in change_text(shown)
 
 
 def test_a_release_key_is_revoked_by_its_fingerprint() -> None:

@@ -7,8 +7,14 @@ from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.proposal_checks import check_sponsored
-from quorumseal.governance.review import ProposalReview, awaited_text, review_change
-from quorumseal.policy_text.formatting import format_log_verification_code, format_verification_code
+from quorumseal.governance.review import ProposalReview, missing_signatures, review_change
+from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.formatting import (
+    awaited_text,
+    format_log_verification_code,
+    format_verification_code,
+)
+from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import list_keys
 from quorumseal.rules.proposals import Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of, with_policy
@@ -30,20 +36,27 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     org.release("1.3", by="alice dan", witness="carol")
     org.block("carol", "alice bob")
     said = review(org, org.signed(org.wish(enrollment("carol/2"), since=theft), "bob"))
-    assert (said.void, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
-    assert said.facts == (
+    assert (said.invalidated, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
+    assert notice_texts(said.consequences) == [
         (
-            "What the revoked keys of carol signed after the release of widget 1.0 on 4 Jan 2027, 09:01 UTC "
-            "no longer counts; the rest stays good"
+            "Signatures by the revoked keys of carol remain valid up to the release of widget 1.0 on "
+            "4 Jan 2027, 09:01 UTC. Later ones become invalid."
         ),
-    )
-    assert said.warnings == ("These become void until they are approved afresh: widget@1.1 and widget@1.3",)
-    assert said.unknowns == ("Whether the new keys are really those of carol: have them read out in a call",)
+    ]
+    assert notice_texts(said.warnings) == [
+        "These releases become invalid until they are reapproved: widget@1.1 and widget@1.3."
+    ]
+    assert notice_texts(said.unknowns) == [
+        (
+            "Quorumseal cannot confirm that the new keys belong to carol. Call carol and compare the "
+            "fingerprints."
+        )
+    ]
     org.grant(since=theft)
     said = review(org, org.wish(revoke=names("carol"), since=theft - 2 * DAY))
-    assert (said.void, said.facts) == (
+    assert (said.invalidated, notice_texts(said.consequences)) == (
         ("widget@1.0",),
-        ("Nothing that the revoked keys of carol ever signed counts any longer",),
+        ["Every signature by the revoked keys of carol becomes invalid."],
     )
 
 
@@ -52,17 +65,16 @@ def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> No
     org.grant(remove=names("dan"))
     returning = org.wish(enrollment("dan", agent="dan/2"), add={"dan": names("security")})
     org.block("rita", "alice bob")
-    assert review(org, returning).warnings == (
-        "It does not revoke the blocked keys of rita, so consumers go on trusting them",
-        f"dan gets a key that dan had before: {fingerprint(key('dan'))}",
-    )
+    assert notice_texts(review(org, returning).warnings) == [
+        "This change does not revoke the blocked keys of rita, so your users will continue to trust them.",
+        f"dan gets a key that was previously listed for dan: {fingerprint(key('dan'))}",
+    ]
 
 
 def test_it_gives_only_advice_that_is_new() -> None:
     org = OrgFromPolicyFile()
-    assert (
-        "Too few have keys for a release of gadget or widget"
-        in review(org, org.wish(revoke=names("carol dan"))).warnings
+    assert "Too few approvers have keys to approve a release of gadget or widget." in notice_texts(
+        review(org, org.wish(revoke=names("carol dan"))).warnings
     )
     org.grant(revoke=names("carol dan"))
     assert (
@@ -77,24 +89,27 @@ def test_it_gives_only_advice_that_is_new() -> None:
 def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
     org = OrgFromPolicyFile()
     org.ask()
-    assert review(org, org.wish(renew=True)).facts == (
-        "The new policy interrupts these open requests: widget@1.0",
-    )
+    assert notice_texts(review(org, org.wish(renew=True)).consequences) == [
+        "The new policy interrupts these open requests: widget@1.0.",
+    ]
     said = review(
         org,
         draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now),
     )
-    assert said.facts == (
-        "The old log ends. The new one takes over what this machine knows: 0 releases and revocations",
-        "The new policy interrupts these open requests: widget@1.0",
-    )
-    assert said.unknowns == ("Whether your operator asks for this change of the log: call them",)
+    assert notice_texts(said.consequences) == [
+        (
+            "The current log ends. The new log inherits all releases and revocations that this computer "
+            "knows of (0 in total)."
+        ),
+        "The new policy interrupts these open requests: widget@1.0.",
+    ]
+    assert [unknown.kind for unknown in said.unknowns] == ["confirm_log_change"]
 
 
 @pytest.mark.parametrize(
     ("members", "by", "awaited"),
     [
-        ("alice bob carol", "", "2 of alice, bob and carol"),
+        ("alice bob carol", "", "2 of alice, bob, and carol"),
         ("alice bob carol", "alice", "bob or carol"),
         ("alice bob carol", "alice carol", ""),
         ("alice bob", "alice", "bob"),
@@ -108,13 +123,14 @@ def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     org = OrgFromPolicyFile()
     config = read_policy_config(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
     proposal = org.signed(draft_change(config, PolicyEditOptions(), [], org.memory, at=org.now), by)
-    assert awaited_text(proposal, org.state) == awaited
+    assert awaited_text(missing_signatures(proposal, org.state)) == awaited
 
 
 def test_nobody_waits_for_a_blocked_key() -> None:
     org = OrgFromPolicyFile()
     org.block("carol", "alice bob")
-    assert awaited_text(org.signed(org.wish(enrollment("carol/2")), "alice"), org.state) == "bob"
+    proposal = org.signed(org.wish(enrollment("carol/2")), "alice")
+    assert awaited_text(missing_signatures(proposal, org.state)) == "bob"
 
 
 def test_the_code_is_the_whole_digest() -> None:
@@ -129,14 +145,15 @@ def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
     assert review(org, forged).signed_by == ("alice",)
     own = tuple(signature for signature in forged.policy_signatures if signature.keyid == key("bob/false").id)
     unnamed = replace(forged, policy_signatures=own)
-    assert "No member of the root" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
+    assert "No policy administrator" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
     assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
 
 
 def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
     org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
     org.grant(remove=names("dan"))
-    assert named in [change.text for change in review(org, org.wish(revoke=names("dan"))).differences]
+    changes = review(org, org.wish(revoke=names("dan"))).differences
+    assert f"Revoke the key {named}." in map(change_text, changes)
     org.grant(revoke=names("dan"))
     assert ("revoked", named) in list_keys(org.state.policy, set(), org.memory.owners)
 

@@ -8,13 +8,16 @@ import pytest
 
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.errors import PolicyError
+from quorumseal.governance.facts import PolicyError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.errors import explain_policy_error
+from quorumseal.policy_text.notices import notice_texts
 from quorumseal.rules.cosignatures import open_sighting
 from quorumseal.rules.policy_settings import unblocks_of
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
@@ -47,7 +50,7 @@ def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> Non
     org.grant(ROTATION)
     org.block("carol", "alice bob")
     assert good_until(org, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
-    assert review(org, theft).void == ("widget@1.1",)
+    assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
@@ -66,7 +69,7 @@ def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_
     org.grant(ROTATION)
     org.wait(DAY)
     org.grant(revoke=fingerprints("carol/2"), since=org.now)
-    assert review(org, theft, revoke=fingerprints("carol/2")).void == ("widget@1.1",)
+    assert review(org, theft, revoke=fingerprints("carol/2")).invalidated == ("widget@1.1",)
 
 
 @pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
@@ -109,7 +112,7 @@ def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_l
     org.wait(HOUR)
     org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
     org.block("carol", "alice bob")
-    assert review(org, theft).void == ("widget@1.1",)
+    assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
@@ -122,7 +125,7 @@ def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> N
     org.wait(HOUR)
     org.grant(revoke=fingerprints("carol/spare"), since=org.now)
     org.block("carol", "alice bob")
-    assert review(org, theft).void == ("widget@1.1",)
+    assert review(org, theft).invalidated == ("widget@1.1",)
 
 
 def test_a_stolen_passkey_revokes_only_itself() -> None:
@@ -147,7 +150,7 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
         "carol keeps a key that the thief may have added. Unless carol recognizes it, revoke it too:"
         f" {fingerprint(key('carol/spare'))}"
     )
-    assert (expected in warnings) == is_added_after_last_good_release
+    assert (expected in notice_texts(warnings)) == is_added_after_last_good_release
 
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
@@ -170,8 +173,8 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
     org.look("bob")
     assert {*good_until(org, revoke=names("carol"), since=theft).values()} == {head}
     said = review(org, theft, revoke=names("carol"))
-    assert said.void == said.unproven == ("widget@1.1",)
-    assert said.warnings[1].startswith("The log dates widget@1.1 before the theft, but the proposer has no")
+    assert said.invalidated == said.unproven == ("widget@1.1",)
+    assert notice_texts(said.warnings)[1].startswith("The log dates widget@1.1 before the theft, but the")
 
 
 @pytest.mark.parametrize(
@@ -260,12 +263,12 @@ def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
     proposal = org.wish(unblock=names("carol"))
     check_change(proposal, org.memory, at=org.now)
     said = review_change(org.signed(proposal, "carol"), org.memory, at=org.now)
-    assert {(change.text, change.weakens) for change in said.differences} == {
-        (f"unblocked: {text}", True) for text in fingerprints("carol carol/witness")
+    assert {(change_text(change), change.weakens) for change in said.differences} == {
+        (f"Unblock a key of carol: {text}", True) for text in fingerprints("carol carol/witness")
     }
-    assert said.warnings == (
-        "The key that signed this for carol is blocked. Call carol to confirm that they signed it",
-    )
+    assert notice_texts(said.warnings) == [
+        "The key that signed this proposal for carol is blocked. Call carol to confirm that they signed it.",
+    ]
     org.adopt(org.signed(proposal))
     assert (org.state.blocked, org.state.policy.revoked_keys) == (frozenset(), ())
     new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
@@ -288,9 +291,12 @@ def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() 
     org.release(witness="")
     new_key = draft_log_change(org.state, org.store, origin="acme/1", log_key=key("log/2"), at=org.now)
     assert review_change(org.wish(), org.memory, at=org.now).warnings == ()
-    assert review_change(new_key, org.memory, at=org.now).warnings == (
-        "These still need a witness, and can get no bundle after this change: widget@1.0",
-    )
+    assert notice_texts(review_change(new_key, org.memory, at=org.now).warnings) == [
+        (
+            "These releases are still waiting for a witness, and cannot get a bundle after this change: "
+            "widget@1.0."
+        ),
+    ]
 
 
 def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
@@ -299,4 +305,4 @@ def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() 
         org.block(member, "dan rita")
     with pytest.raises(PolicyError) as refused:
         org.wish()
-    assert "policy edit --unblock NAME" in refused.value.next_step
+    assert "policy edit --unblock NAME" in explain_policy_error(refused.value).next_step

@@ -4,7 +4,6 @@
 from collections.abc import Iterator
 from datetime import datetime
 from itertools import pairwise
-from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.governance.policy_config import EVERYONE
@@ -22,7 +21,6 @@ from quorumseal_addons.audit.log_verification.formatting import find_request, re
 from quorumseal_addons.audit.log_verification.replay import signed_by
 from quorumseal_addons.audit.queries.rows import AuditRow
 
-_NEW_KEYS: Final = ("new key ", "new agent ", "new witness key ")
 """A new key changes no rule.  It wants an explanation all the same: somebody else may have it."""
 
 
@@ -100,13 +98,13 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -
     others = tuple(change_text(change) for change in found if not change.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"
     if weaker:
-        only_keys = all(change.text.startswith(_NEW_KEYS) for change in found if change.weakens)
-        what = "listed new keys in the policy" if only_keys else "weakened the policy"
+        only_keys = all(change.adds_key for change in found if change.weakens)
+        what = "listed new keys in the policy" if only_keys else "changed the policy"
     return AuditRow(
         at=new.entry.at,
         mark=Severity.WARNING if weaker else Severity.FACT,
         says=f"{names_text(signers_of(new))} {what}",
-        details=(*weaker, *(f"Also {other}" for other in others)) if weaker else others,
+        details=(*weaker, *(f"Also: {other}" for other in others)) if weaker else others,
         cells={
             "signers": signers_of(new),
             "weaker": weaker,

@@ -11,7 +11,7 @@ from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of, key_text, rule_text
-from quorumseal.policy_text.summary import Line, describe
+from quorumseal.policy_text.summary import Line, describe_settings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import LoggedPolicy, all_policies
@@ -19,7 +19,6 @@ from quorumseal.rules.state import LogState
 from quorumseal_addons.dashboard.views.audit_notes import AuditNote
 
 MAX_CHANGES: Final = 50
-_SHOWN_BY_THEMSELVES: Final = ("people", "machine", "products")
 
 
 class Member(Frozen):
@@ -62,8 +61,7 @@ class OrganizationView:
             yield all_of(products), [(str(rule.action), rule_text(rule)) for rule in theirs]
 
     def settings(self) -> list[Line]:
-        lines = describe(self._state.root, self._state.policy)
-        return [line for line in lines if line[0] not in _SHOWN_BY_THEMSELVES and not line[0].startswith(" ")]
+        return list(describe_settings(self._state.root, self._state.policy))
 
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
@@ -80,7 +78,7 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
             at=new.entry.at,
             mark=Severity.WARNING if is_new_log or any(change.weakens for change in found) else Severity.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple(f"{'Weaker, ' * change.weakens}{change_text(change)}" for change in found),
+            details=tuple(change_text(change) for change in found),
         )
 
 

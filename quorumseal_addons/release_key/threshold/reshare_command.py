@@ -17,11 +17,11 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_share_holders import find_old_shares, holders_text
+from quorumseal.governance.key_share_holders import find_old_shares
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.policy_text.formatting import all_of
+from quorumseal.policy_text.formatting import all_of, holders_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policies import all_policies

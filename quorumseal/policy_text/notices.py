@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes the warnings about a policy, and the effects of a proposal that a review has found."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.governance.facts import PolicyNotice
+from quorumseal.policy_text.formatting import fill_template
+
+NOTICE_TEMPLATES: Final = {
+    # Weak points of a policy.
+    "expires_soon": "Nothing can be released from {expires:expiry} on, unless an administrator renews the "
+    'policy with "quorumseal policy edit --renew".',
+    "single_administrator": "A single administrator, or anyone who steals their key, can change the policy.",
+    "no_spare_keys": "Every policy change requires {names:and}. In case a key is lost, each of them should "
+    'add a spare key with "quorumseal key rotate --spare".',
+    "one_role_administers": "The administrators in the {role} role can change the policy on their own.",
+    "low_administrator_threshold": "Only {threshold} of the administrators must agree to weaken a rule that "
+    "requires {approvals} approvals.",
+    "too_few_keys": "Too few approvers have keys to approve {rule:request}.",
+    "requester_needed": "If {names:or} requests {rule:request}, too few people are left to approve it.",
+    "indispensable_approvers": "A regular release of {products:products} is not possible if {names:or} is "
+    "unavailable.",
+    "no_revoke_rule": "Releases of {products:products} cannot be revoked, because there is no revoke rule.",
+    "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
+    "involves no fewer people than a regular release.",
+    "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}.",
+    "every_witness_required": "No bundle can be published while the agent of {names:or} is offline.",
+    # Threshold release keys.
+    "one_person_controls_shares": "The person who administers the computers of {names:and} could sign with "
+    "the release key alone.",
+    "low_share_threshold": "{threshold} holders could sign with the release key, although a release "
+    "requires {approvals} approvals.",
+    "earlier_holders_unknown": "This version of Quorumseal cannot read an earlier policy, so there may be "
+    "other people who have old key shares.",
+    "too_few_shares_remain": "Too few key shares would remain, so the release key could no longer sign.",
+    "former_holders_can_sign": "The former agents of {names:and} may still have their key shares, and could "
+    "sign together. Create a new release key.",
+    "old_shares_can_sign": "{threshold} holders can still sign with their old shares. To prevent that, "
+    "create a new release key.",
+    # Effects of a proposal.
+    "revoked_entirely": "Every signature by the revoked keys of {owners:and} becomes invalid.",
+    "revoked_after": "Signatures by the revoked keys of {owners:and} remain valid up to the "
+    "{request.action:action} of {request.product} {request.version} on {at:time}. Later ones become invalid.",
+    "new_log": "The current log ends. The new log inherits all releases and revocations that this computer "
+    "knows of ({inherited:,} in total).",
+    "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",
+    "releases_invalidated": "These releases become invalid until they are reapproved: {releases:releases}.",
+    "releases_unproven": "The log dates {releases:releases} before the theft, but the proposer has no "
+    "evidence for that, and a thief can backdate a release. If another administrator was online at the time, "
+    "let them draft the revocation instead, because no later policy can undo it.",
+    "bundles_lost": "These releases are still waiting for a witness, and cannot get a bundle after this "
+    "change: {releases:releases}.",
+    "blocked_keys_not_revoked": "This change does not revoke the blocked keys of {owners:and}, so your users "
+    "will continue to trust them.",
+    "key_reused": "{name} gets a key that was previously listed for {former_owner}: {key:key}",
+    "key_added_since_theft": "{name} keeps a key that the thief may have added. Unless {name} recognizes it, "
+    "revoke it too: {key:key}",
+    "signed_with_blocked_key": "The key that signed this proposal for {name} is blocked. Call {name} to "
+    "confirm that they signed it.",
+    # Questions that only another person can answer.
+    "confirm_new_keys": "Quorumseal cannot confirm that the new keys belong to {names:and}. Call {names:and} "
+    "and compare the fingerprints.",
+    "confirm_unblocked_keys": "Quorumseal cannot confirm that only their owners have the unblocked keys. "
+    "Anyone who has these keys will be able to sign again.",
+    "confirm_log_change": "Quorumseal cannot confirm that your coordinator's operator requested this change "
+    "to the log. Call the operator and ask.",
+}
+
+
+def notice_texts(notices: Iterable[PolicyNotice]) -> list[str]:
+    """Describe each notice in complete sentences."""
+    return [fill_template(NOTICE_TEMPLATES[notice.kind], notice.facts) for notice in notices]
