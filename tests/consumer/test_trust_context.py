@@ -28,9 +28,8 @@ def test_a_status_beside_counts_unless_another_is_named(downloads: ConsumerDir) 
 
 @pytest.mark.parametrize("options", ["", "--status status.json", "--offline"])
 def test_no_older_status_hides_the_kept_one(downloads: ConsumerDir, options: str) -> None:
-    if not options:
-        downloads.put("status.json", downloads.acme.status())
-        downloads.put("trust.status.json", revoking_status(downloads))
+    downloads.put("status.json", downloads.acme.status())
+    downloads.put("trust.status.json", revoking_status(downloads))
     assert downloads.answer(f"widget.tar.gz {options}") == REVOKED
 
 

@@ -64,7 +64,6 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
 def test_a_home_that_cannot_be_used_is_refused(
     tmp_path: Path, files: dict[str, str], code: str | None
 ) -> None:
-    (tmp_path / "state").mkdir()
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     assert code_of(lambda: (AgentHome(tmp_path).read_settings(), AgentHome(tmp_path).read_trust())) == code

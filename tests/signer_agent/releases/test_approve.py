@@ -52,7 +52,7 @@ def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
     assert all(finding.says in answer.err for finding in signed)
 
 
-@pytest.mark.parametrize(("typed", "ends"), [(["y"], 3), ([""], 3), ([], 2)])
+@pytest.mark.parametrize(("typed", "ends"), [(["y", ""], 3), ([""], 3), ([], 2)])
 def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: int) -> None:
     people.run("rita", START)
     people.refused("alice", APPROVE, *typed, ends=ends)
