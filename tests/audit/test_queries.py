@@ -61,7 +61,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
         ],
         "policies": [
             "alice and bob listed new keys in the policy",
-            *["alice and bob weakened the policy"] * 2,
+            *["alice and bob changed the policy"] * 2,
         ],
         "warnings": ["alice approved widget@1.1 despite 1 warning: script"],
         "disagreements": ["alice and carol found different things in widget@1.1"],
@@ -73,7 +73,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
     }
     answer = check(quarter)
     assert answer.exit == 3
-    assert "scan may be waived" in answer.text
+    assert "A request can waive the scan check" in answer.text
     assert "Also dan: key revoked" in answer.text
     assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")

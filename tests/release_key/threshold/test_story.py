@@ -29,7 +29,7 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
         team.found()
         agents = {name: team.spawn(name, "agent run") for name in ("alice", "bob", "carol")}
         team.run("alice", "release-key create --product widget --holders alice,bob --threshold 2 --yes")
-        assert "each has signed that they made it together" in team.sign_proposal("bob").text
+        assert "that they generated the key together" in team.sign_proposal("bob").text
         team.release("1.0")
         key = fetch_signed(team, "1.0")
 

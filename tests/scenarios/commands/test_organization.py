@@ -75,7 +75,7 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
     name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
     team.run("alice", f"fetch --log {stick}/log")
     signed = team.run("carol", f"policy sign {name} --from {stick}/log --out {stick}/out --yes")
-    assert "alice signed" in signed.text
+    assert "alice has already signed" in signed.text
     assert "The new policy is now active" in team.run("bob", f"submit {stick}/out").text
     team.release("1.0")
     team.publish("widget@1.0")
@@ -103,9 +103,9 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     (team.machine("carol-new") / "message").write_text(line)
     with (team.machine("carol-new") / "message").open() as message:
         joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
-    assert "It has the code that you gave" in joined.text
+    assert "The verification code matches" in joined.text
     assert joined.text.endswith(sign)
-    [new] = re.findall(r"your key (\S+)", joined.text)
+    [new] = re.findall(r"Signing key (\S+)", joined.text)
     team.run("alice", f"policy sign --since {theft} --key {new} --yes")
     signed = team.sign_proposal("bob")
     assert signed.text.endswith("quorumseal request --reapprove")

@@ -83,8 +83,8 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     proposed = team.run("alice", f"policy edit --remove mallory --remove trudy {unblock} --yes")
     signed = team.run("bob", f"{proposed.text.rpartition('quorumseal ')[2]} --yes --json")
     assert (signed.json["adopted"], signed.json["void"]) == (True, [])
-    assert "! The key that signed this for alice is blocked" in signed.text
-    assert "! carol unblocked: SHA256:" in signed.text
+    assert "! The key that signed this proposal for alice is blocked" in signed.text
+    assert "! Unblock a key of carol: SHA256:" in signed.text
     team.release("1.1", approvers="carol")
     assert (team.state("1.0"), team.state("1.1")) == ("published", "published")
     lost = team.run("bob", "audit check --json", ends=None).json["to_explain"]["keys"]
@@ -193,7 +193,7 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
     name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
     signed = team.run("bob", f"policy sign {name} --yes --json")
     assert (signed.json["adopted"], signed.json["stale"]) == (True, [stale])
-    assert "the proposal that carol signed becomes stale" in signed.text
+    assert "invalidates another proposal, which carol signed" in signed.text
 
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A transfer file is believed no more than a coordinator, so these lies come in transfers."""
+"""Tests joining with a malicious coordinator, simulated by transfer files, which are equally untrusted."""
 
 from pathlib import Path
 from typing import Any
@@ -64,7 +64,7 @@ def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice:
     [signed] = read_transfer_file(str(alice.out))
     assert isinstance(signed, Proposal)
     assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
-    assert "No code was compared" not in alice.screen
+    assert "No verification code was compared" not in alice.screen
     assert not alice.trust_file.exists()
 
 
@@ -74,8 +74,8 @@ def test_the_founding_screen_fits_thirty_lines_of_eighty_columns(
     monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: OutputStyle(width=79))
     assert alice.join([alice.founding()], "--yes") == 0
     assert len(alice.screen.splitlines()) <= 30
-    assert "any 2 of alice, bob and carol can change everything" in alice.screen
-    assert "No code was compared" in alice.screen
+    assert "can be changed by any 2 of alice, bob, and carol" in alice.screen
+    assert "No verification code was compared" in alice.screen
 
 
 def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Founder) -> None:
@@ -103,7 +103,7 @@ def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(ali
     honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
     assert alice.join([honest], "--yes") == 0
     assert alice.join(log_of(other)) == 2
-    assert "It lists keys for alice that are not in this home" in alice.screen
+    assert "lists keys for alice that are not in this agent home directory" in alice.screen
     assert alice.join(log_of(other), "--yes", "--code", format_verification_code(honest.policy.digest)) == 3
     assert not alice.trust_file.exists()
 
@@ -154,4 +154,5 @@ def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Fou
 
 def test_a_home_serves_one_name(alice: Founder) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
-    assert "is the home of alice of acme" in " ".join(alice.screen.split())  # wherever the path wraps it
+    # The length of the path decides where the line wraps.
+    assert "is already the agent home directory of alice at acme" in " ".join(alice.screen.split())

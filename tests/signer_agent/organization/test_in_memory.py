@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What needs no real coordinator."""
+"""Tests of the policy and key commands that do not need a real coordinator."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def test_nothing_needs_a_key_that_was_rotated_away(people: CliOrg) -> None:
     home, org = people.laptops.home("rita"), people.org
     next_key = write_key(home.directory / "next.key", "rita/next")
     home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
-    others = [each for each in org.state.policy.signers if each.name != "rita"]
+    others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
     org.change(signers=(*others, signer("rita/next", "managers")))
     (home.directory / "signing.key").unlink()
     people.run("rita", f"doctor --home {home.directory}")
@@ -28,7 +28,7 @@ def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
     people.run("alice", "list")
     people.link.is_down = True
     monkeypatch.setenv("VISUAL", "true")
-    assert "Your text is kept" in people.run("alice", "policy edit --yes", ends=7).text
+    assert "Your edits are saved" in people.run("alice", "policy edit --yes", ends=7).text
 
 
 @pytest.mark.parametrize("why", ["TEXT", "\N{RIGHT-TO-LEFT OVERRIDE}lost"])

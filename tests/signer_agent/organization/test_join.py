@@ -38,10 +38,10 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Proce
     with (team.machine("bob") / "line").open() as line:
         bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
     assert bob.stdout is not None
-    assert any("Waiting for alice to sign" in each for each in bob.stdout)
+    assert any("Waiting for alice to sign" in line for line in bob.stdout)
     founded = team.run("alice", f"join {lines['alice']} --yes").text
     team.finish(bob)
-    assert "Break-glass needs 2 people, no fewer than a release" in founded
+    assert "2 people, so it involves no fewer people than a regular release" in founded
     assert "quorumseal verify FILE --trust trust.json --product widget" in founded
     assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
 
@@ -55,11 +55,11 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
         team.environment |= {
             "SSH_AUTH_SOCK": str(directory / "socket"),
             "PATH": str(directory),
-        }  # no systemctl
+        }  # The PATH has no systemctl.
         bob = team.spawn("bob", f"join {lines['bob']} --new-key {PLAIN}")
         joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
         team.finish(bob)
-    assert "failed. Start it yourself: quorumseal agent run" in joined
+    assert "failed. To start your agent manually: quorumseal agent run" in joined
     gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", ends=None)
     assert "No ssh-agent" in gone.text
 
@@ -91,8 +91,8 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
     adding = "policy edit --add ci=builders --machine --yes"
     assert team.run("alice", adding, ends=3).code == "enrollment.uncompared"
     proposed = team.run("alice", f"{adding} --key {keys['key']}").text
-    assert all(each in proposed for each in (keys["key"], keys["agent_key"], "It waits for bob or carol"))
-    assert "It waits for bob or carol" in team.run("alice", "policy sign").text
+    assert all(text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol"))
+    assert "It is waiting for bob or carol" in team.run("alice", "policy sign").text
     assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]
     assert team.run("ci", "join --json").json["listed"]
     assert "ci (builders)" in team.run("ida", "policy show").text
@@ -103,13 +103,13 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Proc
     trust = team.run("alice", "policy show --trust").out
     team.run("alice", f"fetch --log {team.machine('next')}/log")
     team.stop()
-    assert "can change everything" in team.run("bob", "policy show").text
+    assert "Every part of this policy can be changed" in team.run("bob", "policy show").text
     place = f"--address {team.address} --listen {team.address}"
     lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
         "invitations"
     ]
     team.serve("next")
-    assert "The old log ends" in team.run("alice", f"join {lines['alice']} --yes").text
+    assert "The current log ends" in team.run("alice", f"join {lines['alice']} --yes").text
     assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
     assert team.run("carol", f"join {lines['carol']} --new-key", ends=2).code == "usage.home"
     team.run("carol", f"join {lines['carol']}")
@@ -135,7 +135,8 @@ def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_l
 
 def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: ProcessOrg) -> None:
     team.found().run("alice", f"fetch --log {team.machine('next')}/short")
-    team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss
+    # A block is not an outcome, so the proposal for the new log does not reveal that the block is missing.
+    team.run("bob", "key block carol --yes")
     team.stop()
     place = f"--address {team.address} --listen {team.address}"
     lines = team.run("next", f"coordinator restore short --new-log --no-status {place} --json").json[

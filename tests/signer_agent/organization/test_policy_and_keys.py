@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 def test_a_file_is_checked_before_anybody_has_joined(team: ProcessOrg) -> None:
     file = team.machine(OPERATOR) / "policy.toml"
     file.write_text(FILE)
-    assert "policy.toml could found acme" in team.run(OPERATOR, "policy check policy.toml").text
+    assert "policy.toml can be used to create the organization acme" in team.run(OPERATOR, "policy check policy.toml").text
     file.write_bytes(b"\xff\x1b[2J")
     assert team.run(OPERATOR, "policy check policy.toml", ends=3).code == "policy.mistake"
 
@@ -28,7 +28,7 @@ def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None
     assert team.run("alice", "policy edit policy.toml", ends=2).code == "usage.no_terminal"
 
     team.environment = {"VISUAL": "sed -i s/3bd/soon/"}
-    assert "Your text is kept" in team.run("bob", "policy edit --yes", ends=3).text
+    assert "Your edits are saved" in team.run("bob", "policy edit --yes", ends=3).text
     team.environment = {"VISUAL": "sed -i s/3bd/5bd/"}
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
@@ -50,16 +50,16 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     team.release("1.1")
     first = team.run("alice", "key block carol --reason stolen --yes --json").json
     assert (first["blocked"], first["invitation"]) == (False, None)
-    assert "takes a second person" in team.run("alice", "key block carol").text
+    assert "needs a second person" in team.run("alice", "key block carol").text
     thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]
     line = team.run("bob", "key block carol --yes --json").json["invitation"]
     new = team.run("carol-new", f"join {line} --no-passphrase --yes --json").json["key"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
-    assert "When the keys were stolen" in team.run("alice", "policy sign", ends=2).text
+    assert "The keys are assumed to be stolen since" in team.run("alice", "policy sign", ends=2).text
     assert team.run("alice", "policy sign --yes", ends=3).code == "enrollment.uncompared"
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
-    assert (new in drafted, thiefs in drafted, "It waits for bob." in drafted) == (True, False, True)
+    assert (new in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (True, False, True)
     pasted = drafted.rpartition("quorumseal ")[2]
     name, option, since = pasted.split()[2:]
     assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
@@ -77,7 +77,7 @@ def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(tea
     assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")
-    assert "lists no key of carol any more" in team.run("alice", "key block carol --yes").text
+    assert "no longer lists any keys for carol" in team.run("alice", "key block carol --yes").text
 
 
 def test_in_a_root_of_two_keys_rotate_and_a_spare_one_replaces_a_lost_laptop(team: ProcessOrg) -> None:

@@ -44,7 +44,7 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
     people.org.change_by_newer_version()
     people.force()
     assert "cannot read the policy's settings" in people.run("carol", "list").text
-    assert "This version cannot read them" in people.run("carol", "policy show").text
+    assert "This version cannot read the settings" in people.run("carol", "policy show").text
     assert "The review is incomplete" in people.run("carol", "review widget@1.0").text
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
     assert people.cases()[-1].ending is EndReason.REJECTED
