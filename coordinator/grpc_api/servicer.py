@@ -160,7 +160,7 @@ class CoordinatorServicer:
     async def _get_proposals(self, _: wire.GetProposalsRequest, slot: ConcurrencySlot) -> Message:
         def read() -> Message:
             self._membership.refresh()
-            pending = self._membership.roll.pending(at=self._writer.clock.now())
+            pending = self._membership.directory.pending(at=self._writer.clock.now())
             return wire.GetProposalsResponse(
                 proposals=[canonical_json(proposal.to_json()) for proposal in pending.proposals],
                 enrollments=[write_envelope(envelope) for envelope in pending.enrollments],
@@ -171,7 +171,7 @@ class CoordinatorServicer:
 
     async def _get_invitation(self, _: wire.GetInvitationRequest, slot: ConcurrencySlot) -> Message:
         await slot.in_thread(self._membership.refresh)
-        members = self._membership.roll
+        members = self._membership.directory
         invitation = members.snapshot.credentials.get(slot.caller.key.id)
         if invitation is None:
             raise QuorumsealError("invitation.unknown")

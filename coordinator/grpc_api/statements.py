@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from coordinator.membership.membership import tend
+from coordinator.membership.membership import run_maintenance
 from coordinator.storage.storage import Transaction
 from coordinator.writer.writer import Batch
 from quorumseal.errors import require
@@ -42,7 +42,7 @@ def take_statement(
     for attachment in attachments.values():
         batch.transaction.put_attachment(attachment)
     if isinstance(statement, KeyBlock):
-        tend(batch)
+        run_maintenance(batch)
 
 
 def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:

@@ -56,7 +56,7 @@ class MemberDirectory:
             found for credential in self.active_credentials.values() if (found := credential.enrollment)
         )
 
-    def is_of(self, snapshot: MembershipSnapshot, state: LogState | None) -> bool:
+    def matches(self, snapshot: MembershipSnapshot, state: LogState | None) -> bool:
         """Return whether the same directory would result from these arguments, so that it can be reused."""
         if state is None or self.state is None:
             return snapshot is self.snapshot and state is self.state

@@ -42,7 +42,7 @@ class _DatabaseRead(Frozen):
 class _CachedMembers(Frozen):
     """A member directory with its precomputed table of callers, which every RPC needs."""
 
-    roll: MemberDirectory
+    directory: MemberDirectory
     callers: Mapping[bytes, Caller]
 
 
@@ -71,9 +71,9 @@ class Membership:
         return self._worker.is_alive
 
     @property
-    def roll(self) -> MemberDirectory:
+    def directory(self) -> MemberDirectory:
         """The member directory, based on the last read of the database and the current policy and blocks."""
-        return self._cached_members().roll
+        return self._cached_members().directory
 
     def find_caller(self, bare_key: bytes) -> Caller | None:
         """Return the caller that has this raw public key, or None. This does not access the database."""
@@ -100,16 +100,16 @@ class Membership:
         before, complete = batch.step.state, complete_proposals(_members_of(batch))
         adopt_first_valid(batch.step, complete, self._writer.keys)
         if batch.step.state is not before:
-            tend(batch)
+            run_maintenance(batch)
 
     def _follow(self) -> float:
         """Run maintenance when the membership data, policy, or blocked keys change, and once a minute."""
         self.refresh()
-        members = self.roll
+        members = self.directory
         moment = members, self._writer.clock.now().minute, self._writer.clock.is_confirmed
         if moment != self._last_maintained and self._writer.is_serving:
             with suppress(QuorumsealError):  # The writer already logs why it cannot write.
-                self._writer.run(tend).result()
+                self._writer.run(run_maintenance).result()
                 if complete_proposals(members):
                     self._writer.run(self.adopt).result()
                 self._last_maintained = moment
@@ -119,9 +119,9 @@ class Membership:
         known, reading, announced = self._cached, self._reading, self._writer.head
         snapshot, head = reading.snapshot, reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
-        if known is None or not known.roll.is_of(snapshot, state):
+        if known is None or not known.directory.matches(snapshot, state):
             members = MemberDirectory(snapshot, state)
-            self._cached = known = _CachedMembers(roll=members, callers=members.callers())
+            self._cached = known = _CachedMembers(directory=members, callers=members.callers())
         return known
 
 
@@ -134,10 +134,10 @@ def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> None
     enrollment = open_enrollment(envelope)
     require(enrollment.organisation == organisation, "enrollment.voucher")
     enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.step.at)
-    tend(batch)
+    run_maintenance(batch)
 
 
-def tend(batch: Batch) -> None:
+def run_maintenance(batch: Batch) -> None:
     """Store sponsored invitations, retire ended credentials, and update proposals.
 
     This runs in the writer.

@@ -90,7 +90,7 @@ class MembershipSnapshot(Frozen):
     proposals: Mapping[str, StoredProposal]
 
 
-_Item = TypeVar("_Paper", bound=MembershipItem)
+_Item = TypeVar("_Item", bound=MembershipItem)
 
 
 def load_membership(transaction: Transaction) -> MembershipSnapshot:

@@ -19,7 +19,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Back up the SQLite or PostgreSQL database to a new file, and verify the backup.
-The coordinator can keep running. The backup does not include keys or settings."""
+The coordinator can keep running. Backups do not include keys or settings."""
 
 
 class Options(CommandOptions, DataDirOption):

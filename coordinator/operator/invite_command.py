@@ -28,7 +28,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Invite a new signer or an auditor, and print the command that they run to join.
-This replaces any earlier invitation for them. The coordinator can keep running.
+This replaces their earlier invitation. The coordinator can keep running.
 
 Anyone who joins can read the log. Only the policy administrators can give them
 a role."""

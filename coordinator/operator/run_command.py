@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 ABOUT: Final = """\
 Run the coordinator until it receives SIGTERM or you press Ctrl+C. Requests in
-progress can finish before it exits. The application log goes to standard error.
+progress can finish first. The application log goes to standard error.
 
 If several coordinators share a PostgreSQL database, one is active and the
 others are standbys.

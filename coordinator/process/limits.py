@@ -31,7 +31,7 @@ class Limits(Frozen):
     """The maximum number of concurrent RPCs on one connection. Additional RPCs queue in the client."""
     call_seconds: float = 180
     """The time limit for an RPC, from the first byte of the request to the last byte of the response."""
-    stranger_seconds: float = 1
+    auth_failure_seconds: float = 1
     """How long an unknown caller's error is delayed. A new invitation is loaded within this time."""
     idle_seconds: int = 30
     """How long a connection can stay open without any RPC."""

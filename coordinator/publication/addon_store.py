@@ -65,7 +65,7 @@ class AddOnStore:
                 )
                 return delivered is None or delivered.request == ceremony_state.request.digest
 
-            files = files_beside(transaction, ceremony_state.release)
+            files = read_add_on_files(transaction, ceremony_state.release)
             return {path: data for path, data in files.items() if is_current(path)}
 
 
@@ -73,7 +73,7 @@ def _read_value(transaction: Transaction, add_on: str, name: str) -> bytes | Non
     return transaction.kv_get(f"add-on {add_on}", name)
 
 
-def files_beside(transaction: Transaction, release: str) -> Mapping[str, bytes]:
+def read_add_on_files(transaction: Transaction, release: str) -> Mapping[str, bytes]:
     """Return the files that add-ons publish next to a release's bundle, keyed by ``ADD_ON/NAME``."""
     return transaction.kv_items(_kind(release))
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from coordinator.log.head import LogHead
 from coordinator.process.threads import Worker
-from coordinator.publication.addon_store import AddOnStore, files_beside
+from coordinator.publication.addon_store import AddOnStore, read_add_on_files
 from coordinator.publication.directory import PublishDirectory
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.storage.label_cache import LabelCache
@@ -146,7 +146,7 @@ class DirectorySync:
         """Update a release's add-on files in the directory to match the database."""
         with self._add_on_files_lock:
             with self._writer.storage.reading() as transaction:
-                files = files_beside(transaction, release)
+                files = read_add_on_files(transaction, release)
             write_beside(str(self._directory.path), release, files.items())
 
     def _work(self) -> float:

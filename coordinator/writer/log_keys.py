@@ -16,7 +16,7 @@ class LogKeys:
         self._read_keys = read_keys
         self._keys: dict[Key, PrivateKey] = {}
 
-    def read_again(self) -> None:
+    def reload(self) -> None:
         """Reload the keys, because the operator may have generated a new key since startup."""
         self._keys = {**self._keys, **{Key.of(key.public): key for key in self._read_keys()}}
 
@@ -34,7 +34,7 @@ class LogKeys:
     def key_for(self, log: LogConfig) -> PrivateKey:
         """Return the private key that ``log`` names, reloading the keys if needed. Raise if it is missing."""
         if log.key not in self._keys:
-            self.read_again()
+            self.reload()
         if error := self.find_error(log):
             raise error
         return self._keys[log.key]

@@ -149,6 +149,6 @@ def test_a_coordinator_names_no_file_outside_the_directories_of_add_ons(
     site: Site, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")
-    monkeypatch.setattr("coordinator.publication.addon_store.files_beside", lambda *_: {path: b""})
+    monkeypatch.setattr("coordinator.publication.addon_store.read_add_on_files", lambda *_: {path: b""})
     with pytest.raises(QuorumsealError, match=r"coordinator\.answer"):
         site.served.link("dan").get_published(asked.digest)

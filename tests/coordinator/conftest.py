@@ -10,7 +10,7 @@ from tests.harness.grpc_org import GrpcOrg
 
 @pytest.fixture(autouse=True)
 def in_an_empty_directory(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An operator's commands find neither a coordinator's directory nor an agent's home."""
+    """Run in an empty directory, so that commands find neither a data directory nor an agent home."""
     monkeypatch.chdir(tmp_path_factory.mktemp("here"))
     monkeypatch.setenv("QUORUMSEAL_HOME", str(Path("no-home").absolute()))
     monkeypatch.delenv("QUORUMSEAL_DATA_DIR", raising=False)

@@ -77,7 +77,7 @@ class GrpcOrg(ExitStack):
             tls=lambda: (TLS.certificate, TLS.key),
             find_handler=self.handlers.get,
             find_admission=lambda: self.job_admission,
-            limits=Limits(**{"stranger_seconds": 0, **changes}),
+            limits=Limits(**{"auth_failure_seconds": 0, **changes}),
         )
         self.address = f"127.0.0.1:{self.api.start()}"
         self.callback(self.api.close)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real ``coordinator run`` processes on one database, and the people of ``org`` who call them."""
+"""Runs real ``coordinator run`` processes on one database, and connects the members of ``org`` to them."""
 
 import shutil
 import socket
@@ -28,7 +28,7 @@ UNREACHABLE: Final = "coordinator.unreachable"
 
 
 class CoordinatorCluster:
-    """One machine on SQLite, and two on PostgreSQL.  No coordinator runs until ``start``."""
+    """One server for SQLite, or two for PostgreSQL. No coordinator runs until ``start`` is called."""
 
     def __init__(self, team: ProcessOrg, database: str, stack: ExitStack) -> None:
         self.team, self.database, self._stack = team, database, stack
@@ -45,7 +45,7 @@ class CoordinatorCluster:
         self._laptops.link.org = self.org
 
     def _reserve_address(self) -> str:
-        """A socket that is bound and does not listen keeps others off the port between two coordinators."""
+        """Bind the port without listening, so that no other process takes it while no coordinator runs."""
         holder = self._stack.enter_context(socket.socket())
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind(("127.0.0.1", 0))
@@ -59,7 +59,7 @@ class CoordinatorCluster:
         return (self.team.machine(machine) / "coordinator.log").read_text()
 
     def link(self, who: str, machine: str = "", *, patience: float = 10) -> Transport:
-        """Return a link to one machine, or to whichever serves."""
+        """Return a transport to one server, or to whichever server is active."""
         address = self.addresses[machine] if machine else ",".join(self.addresses.values())
         link = connect(address, self._certificate, "acme", secret(f"{who}/witness"), patience=patience)
         return self._stack.enter_context(closing(link))
@@ -81,7 +81,7 @@ class CoordinatorCluster:
 
 
 def is_acknowledged(transport: Transport, envelope: Envelope) -> bool:
-    """No answer is no failure, but an error is: also of a statement that was sent before."""
+    """Submit a statement. A missing response is tolerated, but a rejection fails, even for a duplicate."""
     try:
         transport.submit(envelope, ())
     except QuorumsealError as error:

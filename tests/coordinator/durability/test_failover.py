@@ -38,7 +38,7 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture
 def replicated(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
-    """A coordinator on the cluster.  No witness calls it unless the test says so."""
+    """Return a coordinator on the replicated cluster. Witnesses call it only when the test makes them."""
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
     db_org = DatabaseOrg(cluster.url, tmp_path)
     yield db_org
@@ -46,9 +46,9 @@ def replicated(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 
 def keep_only(survivor: str, db_org: DatabaseOrg, cluster: Cluster) -> None:
-    """Leave one process that knows the log: the writer, or a standby that has never served.
+    """Leave only one process that knows the log: the writer, or a standby that has never been active.
 
-    The standby stays one because another session takes the writer's lock until the server stops.
+    The standby cannot take over, because another session holds the writer lock until the server stops.
     """
     db_org.writer.run(lambda _: None).result()
     if survivor == "standby":
@@ -140,7 +140,7 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
     wait_until_it_serves(replicated.writer)
     with refuses("log.rewound", "it has 2 entries, but .* has seen 8"):
         replicated.ask(version="2.0")
-    # The next coordinator has no mark and no memory, so it can only know of the loss from the database.
+    # The next coordinator has no high-water mark, so it can learn of the loss only from the database.
     replicated.restart(has_mark=False)
     with refuses("log.rewound", "a coordinator has seen 8"):
         replicated.ask(version="2.0")
@@ -217,7 +217,7 @@ def test_an_idle_writer_stops_signing_once_its_primary_has_lost_the_replica(
 def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
     cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As after a change in DNS, open connections stay where they are, and new ones reach the new primary."""
+    """As after a DNS change, existing connections reach the old primary and new ones reach the new one."""
     cluster.replicate_synchronously()
     replicated.release()
     port, connect = cluster.promote_copy(), psycopg.connect
@@ -235,7 +235,7 @@ def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
 def test_a_standby_does_not_take_over_on_a_former_primary(
     cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The lock there becomes free when the writer leaves, and the standby is still connected to it."""
+    """The old primary's lock is released when the writer leaves, while the standby is still connected."""
     monkeypatch.setattr("coordinator.storage.writer_lock._PROBE_SECONDS", 3600)
     cluster.replicate_synchronously()
     replicated.release()
@@ -255,7 +255,7 @@ def test_a_standby_does_not_take_over_on_a_former_primary(
 def test_a_writer_needs_no_new_connection_to_keep_serving(
     replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, new_connections: str
 ) -> None:
-    """As when a DNS server is down.  Waiting for a new connection would let the writer's lock expire."""
+    """This simulates a DNS outage. Waiting for a new connection would let the writer lock expire."""
     replicated.release()
     is_connecting, is_over = Event(), Event()
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whatever happens to coordinators under load, what they have acknowledged stands in the log exactly once."""
+"""Tests that every acknowledged statement is in the log exactly once, despite faults under load."""
 
 import itertools
 import os
@@ -32,7 +32,7 @@ CALLERS: Final = 4
 
 
 class Load:
-    """Callers who release one version after another, and a witness whose replica follows all along."""
+    """Generates load: callers that release one version after another, and a witness that follows the log."""
 
     def __init__(self, site: CoordinatorCluster) -> None:
         self.acknowledged: list[bytes] = []
@@ -51,7 +51,7 @@ class Load:
             future.result()
 
     def wait_for_progress(self) -> None:
-        """Each caller may have had one answer on its way, which shows nothing."""
+        """Wait for real progress. Each caller's first response may already have been in flight."""
         enough = len(self.acknowledged) + 2 * CALLERS
         while len(self.acknowledged) < enough:
             for future in filter(Future.done, self._threads):
@@ -87,7 +87,7 @@ def stop(site: CoordinatorCluster, _: Load) -> None:
 
 
 def freeze(site: CoordinatorCluster, load: Load) -> None:
-    """It thaws in the belief that it writes; where there is a standby, that has written meanwhile."""
+    """Freeze the writer. When it resumes, it assumes it is active, although a standby may have written."""
     frozen = site.processes[site.find_writer()]
     frozen.send_signal(signal.SIGSTOP)
     time.sleep(random.uniform(0, 2))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A standby answers a caller who was connected to the writer.  ``pytest -s`` shows after how many seconds."""
+"""Tests that a standby takes over the writer's callers. Run ``pytest -s`` to see how long that takes."""
 
 import signal
 import sys
@@ -29,7 +29,7 @@ def test_a_standby_goes_on_where_the_writer_was(site: CoordinatorCluster, fate: 
     began = time.monotonic()
     writer.send_signal(FATES[fate])
     if fate == "stopped":
-        site.team.finish(writer)  # until then it may answer itself
+        site.team.finish(writer)  # Until it exits, the old writer could still answer.
     eventually(lambda: is_acknowledged(transport, approved))
     sys.stdout.write(f"\n{fate}: the caller has its answer after {time.monotonic() - began:.1f} s\n")
 

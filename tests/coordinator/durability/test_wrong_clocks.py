@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator whose clock is wrong ends nothing and writes nothing, and goes on once it is right."""
+"""Tests that a coordinator with a wrong clock expires and writes nothing until the clock is corrected."""
 
 import time
 from contextlib import closing
@@ -45,14 +45,14 @@ def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
         eventually(lambda: code_of(transport.get_pending) == "caller.clock")
         assert code_of(lambda: transport.submit(approved, ())) in ("caller.clock", UNREACHABLE)
         eventually(lambda: site.running_log("one").count("Writing is suspended") >= alarms)
-        time.sleep(1.5)  # it looks for what is due each second, also without a caller
+        time.sleep(1.5)  # The writer checks its timers every second, even without a caller.
         assert stored_size(site) == size
 
     set_clock(site.team, hours * HOUR)
     check_nothing_is_written(alarms=1)
     site.team.stop("one")
     site.start("one")
-    time.sleep(1.5)  # no caller has contradicted it yet
+    time.sleep(1.5)  # No caller has contradicted the clock yet.
     check_nothing_is_written(alarms=2)
 
     set_clock(site.team, timedelta(0))

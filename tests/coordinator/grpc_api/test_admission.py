@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator checks each call when it arrives, and checks again after the call has waited."""
+"""Tests that the coordinator authorizes each RPC when it arrives, and again after the RPC has waited."""
 
 import asyncio
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ from tests.harness.keys import secret
 
 
 @pytest.fixture
-def unfounded(tmp_path: Path) -> Iterator[GrpcOrg]:
+def without_log(tmp_path: Path) -> Iterator[GrpcOrg]:
     """A coordinator that has no log yet."""
     with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
         yield served
@@ -68,20 +68,20 @@ def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> No
 
 
 @pytest.mark.parametrize(("method", "code"), [("Start", "coordinator.not_founded"), ("Cosign", "log.proof")])
-def test_a_founder_can_log_nothing_before_the_founding(unfounded: GrpcOrg, method: str, code: str) -> None:
-    invitation, org = unfounded.invite("dan"), InMemoryOrg()
-    unfounded.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
+def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, method: str, code: str) -> None:
+    invitation, org = without_log.invite("dan"), InMemoryOrg()
+    without_log.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
     messages = {
         "Start": wire.StartRequest(statement=write_envelope(sign(org.draft("dan"), "dan"))),
         "Cosign": wire.CosignRequest(note=org.cosignature("alice")),
     }
-    assert error_of(ask_raw, unfounded, method, messages[method].SerializeToString()).code == code
-    assert unfounded.writer.head is None
+    assert error_of(ask_raw, without_log, method, messages[method].SerializeToString()).code == code
+    assert without_log.writer.head is None
 
 
-def test_no_job_is_admitted_before_the_founding(unfounded: GrpcOrg) -> None:
-    admit = unfounded.job_admission = AsyncMock()
-    assert error_of(ask_raw, unfounded, "StartForJob", b"").code == "job.closed"
+def test_no_job_is_admitted_before_the_founding(without_log: GrpcOrg) -> None:
+    admit = without_log.job_admission = AsyncMock()
+    assert error_of(ask_raw, without_log, "StartForJob", b"").code == "job.closed"
     admit.assert_not_called()
 
 
@@ -136,7 +136,10 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
     tmp_path: Path,
 ) -> None:
     """The caller may be a new member whom the next coordinator knows, so the error must not be final."""
-    with GrpcOrg(str(tmp_path / "database"), stranger_seconds=600) as served, ThreadPoolExecutor() as pool:
+    with (
+        GrpcOrg(str(tmp_path / "database"), auth_failure_seconds=600) as served,
+        ThreadPoolExecutor() as pool,
+    ):
         answer = pool.submit(ask_raw, served, "GetPolicy", b"", token_of("erin"))
         eventually(lambda: served.api._dispatcher._delayed)
         served.api.close()

@@ -18,7 +18,7 @@ def test_work_outlives_a_caller_who_hangs_up_and_its_error_is_not_logged(
     async def hang_up() -> None:
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(ConcurrencySlot(Mock(), CallerUsage(Limits())).wait_for(work), 0.01)
-        work.set_exception(QuorumsealError("decision.final"))  # raises if the work was cancelled
+        work.set_exception(QuorumsealError("decision.final"))  # This raises if the work was canceled.
         await asyncio.sleep(0.01)
 
     asyncio.run(hang_up())

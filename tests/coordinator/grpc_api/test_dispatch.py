@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a hostile caller can take, and what it cannot."""
+"""Tests the limits on the resources that a hostile caller can consume."""
 
 import logging
 import random
@@ -26,7 +26,7 @@ from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, token_of
 
 
 def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
-    """Send the headers of calls, and never their messages."""
+    """Start RPCs by sending only their headers, and never send the request bodies."""
     over = threading.Event()
     served.callback(over.set)
 
@@ -123,7 +123,7 @@ def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) -> None:
-    with GrpcOrg(str(tmp_path / "database"), calls=16, stranger_seconds=600) as served:
+    with GrpcOrg(str(tmp_path / "database"), calls=16, auth_failure_seconds=600) as served:
         strangers: list[Any] = []
         for _ in range(5):
             strangers.extend(open_silent_calls(served, 8, ()))

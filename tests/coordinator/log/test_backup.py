@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A backup is whole or refused, and a restore destroys nothing."""
+"""Tests that an incomplete backup is rejected, and that a restore keeps the previous database."""
 
 import sqlite3
 from collections.abc import Callable

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The mark outlasts the process, and a failure of power."""
+"""Tests that the high-water mark survives a restart and a power failure."""
 
 from pathlib import Path
 

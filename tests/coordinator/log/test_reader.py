@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pages are the same from memory and from the database, across all logs."""
+"""Tests that log pages from the cache match those from the database, across all logs."""
 
 import pytest
 

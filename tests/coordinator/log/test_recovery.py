@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A transfer file fills a database only with what the rules take and the log's key has signed."""
+"""Tests that importing a log export accepts only valid entries that the log key has signed."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
@@ -28,7 +28,7 @@ def empty(database_url: str) -> Iterator[Storage]:
 
 @pytest.fixture
 def source(tmp_path: Path) -> DatabaseOrg:
-    """Two logs, with a release in each."""
+    """Return an organization that has two logs, each with one release."""
     db_org = DatabaseOrg(str(tmp_path / "source.db"), tmp_path)
     db_org.release()
     db_org.change(log=witnessed_log(origin="log.acme.example/2"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A database that was set back signs no second history, and comes back from a replica."""
+"""Tests that a rolled-back database never gets a second history, and can be recovered from a replica."""
 
 from contextlib import closing
 from pathlib import Path
@@ -21,8 +21,8 @@ from tests.harness.keys import key, secret
 ORIGIN = "log.acme.example/1"
 
 
-def set_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
-    """Lose a release, and return a replica that has it.  A machine's snapshot comes back in place."""
+def roll_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
+    """Roll back one release, and return a replica that has it. ``in_place`` simulates a disk snapshot."""
     backup = db_org.mark.with_name("backup")
     write_backup(db_org.database, backup, "acme")
     db_org.release()
@@ -52,7 +52,7 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
 
 
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
-    replica = set_back(db_org, in_place=True)
+    replica = roll_back(db_org, in_place=True)
     with refuses("log.rewound", "it has 2 entries, but the high-water mark has seen 8"):
         db_org.ask(version="2.0")
     assert "coordinator restore" in db_org.writer.obstacles()[0].command
@@ -64,13 +64,13 @@ def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseO
 
 
 def test_not_even_time_writes_into_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
-    set_back(db_org)
+    roll_back(db_org)
     db_org.wait(2 * DAY)
     assert db_org.head.state.size == 2
 
 
 def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db_org: DatabaseOrg) -> None:
-    replica = set_back(db_org, loses_mark=True, in_place=True)
+    replica = roll_back(db_org, loses_mark=True, in_place=True)
     with refuses("log.rewound", "a member has seen 8"):
         db_org.writer.cosign(db_org.checkpoint()).result()
     db_org.restart()
@@ -114,7 +114,7 @@ def test_a_log_that_was_lost_whole_is_not_begun_again(db_org: DatabaseOrg, tmp_p
 def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(
     db_org: DatabaseOrg,
 ) -> None:
-    set_back(db_org, loses_mark=True)
+    roll_back(db_org, loses_mark=True)
     db_org.writer.record_witness_position(key("bob/witness").id, ORIGIN, 2)
     db_org.writer.record_witness_position(key("carol/witness").id, None, 0)
     db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
@@ -131,7 +131,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
     db_org: DatabaseOrg,
 ) -> None:
     db_org.change(log=witnessed_log(threshold=2))
-    set_back(db_org, loses_mark=True)
+    roll_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "carol"):
@@ -139,7 +139,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
 
 
 def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg, tmp_path: Path) -> None:
-    set_back(db_org, loses_mark=True)
+    roll_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "connected: carol"):

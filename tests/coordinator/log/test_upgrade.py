@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An upgrade is whole or has not happened.  `scripts/measure upgrade` does it with the real older program."""
+"""Tests that upgrades are atomic. ``scripts/measure upgrade`` repeats this with the real older program."""
 
 import os
 import subprocess
@@ -82,7 +82,7 @@ def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of
     with refuses("coordinator.database_older"):
         Storage(older, "acme")
 
-    (tmp_path / ".acme-version-1.backup.00.draft").touch()  # as a kill during the backup leaves it
+    (tmp_path / ".acme-version-1.backup.00.draft").touch()  # An interrupted backup leaves such a file.
     upgrade_database(older, "acme", tmp_path)
     assert {name for name, rows in rows_of(older).items() if rows != before[name]} == {"head", "identity"}
     with closing(Engines(older)) as engines, engines.reading() as connection:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator stores no invitation, enrollment or proposal that it could not use."""
+"""Tests that the coordinator stores no invitation, enrollment, or proposal that it could not use."""
 
 import pytest
 

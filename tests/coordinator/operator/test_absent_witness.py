@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A restore while a witness is away neither splits the log nor forgets what was published."""
+"""Tests that a restore without a witness causes no split view and loses nothing that was published."""
 
 import re
 import shutil
@@ -21,7 +21,7 @@ WITHOUT_ANYONE = "--without alice --without bob --without carol"
 
 
 def restore_while_carol_is_away(team: ProcessOrg) -> None:
-    """Lose the database, and restore all but a request that only carol has."""
+    """Lose the database, and restore everything except a request that only carol has seen."""
     team.found().run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
     team.run("alice", "list")
@@ -136,7 +136,7 @@ def change_policy(org: InMemoryOrg) -> None:
 
 
 def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
-    """Publish a decision, and keep a backup from before it and a member's copy from after it."""
+    """Publish a decision, and keep a backup from before the decision and a log export from after it."""
     org = set_up_founded()
     type_in("coordinator backup before")
     decide(org)
@@ -211,7 +211,7 @@ def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_b
         assert type_in("coordinator restore status.json", ends=3).code == "backup.behind_status"
         eventually(coordinator.writer.find_reason_not_to_sign)
 
-    # Neither a restart nor an older status file makes it forget.
+    # Neither a restart nor an older status file clears the error.
     assert type_in("coordinator restore stale.json", ends=3).code == "backup.behind_status"
     with refuses("log.rewound"), running(settings()):
         pass

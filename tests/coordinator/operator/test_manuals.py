@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The operator's two manuals, played with real processes."""
+"""Runs the procedures in the operator's two manuals with real processes."""
 
 import re
 import shutil
@@ -82,7 +82,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     assert "The coordinator is on standby" in shown
     assert "these witnesses have not connected: alice and bob" in shown
     serving.kill()
-    team.run("bob", "list")  # a database that has moved waits for its witnesses
+    team.run("bob", "list")  # After a database is moved, the coordinator waits for the witnesses.
     team.release("1.0", approvers="bob")
     assert team.state("1.0") == "published"
 

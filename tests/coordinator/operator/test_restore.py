@@ -29,7 +29,7 @@ DATABASE = DIRECTORY / "coordinator.db"
 
 
 def go_on_without_the_database(org: InMemoryOrg) -> None:
-    """As if the coordinator had acknowledged one more release, which only agents still have."""
+    """Simulate a release that the coordinator acknowledged, but that only the agents still have."""
     org.release("2.0")
     HighWaterMark(settings().high_water_mark).raise_to(org.state.checkpoint)
 

@@ -29,7 +29,7 @@ def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
 def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_or_process(
     team: ProcessOrg, temporary: Path
 ) -> None:
-    with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # the inspectors read it
+    with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # The inspectors open this file.
         archive.writestr("tool.txt", "a build")
     process = team.spawn("you", "try 'my tool-2.1.zip'", stdin=subprocess.DEVNULL, start_new_session=True)
     output = team.finish(process).out
@@ -48,7 +48,8 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: P
     process = team.spawn("you", "try", stdin=theirs, stderr=theirs)
     os.close(theirs)
     shown, asked = b"", 0
-    with os.fdopen(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends it with an error
+    # On Linux, reading from a closed terminal raises an error instead of returning EOF.
+    with os.fdopen(ours, "r+b", buffering=0) as terminal, suppress(OSError):
         while piece := terminal.read(1 << 16):
             if (shown := shown + piece).endswith(b"press Enter to cancel: "):
                 asked += terminal.write(b"yes\n") > 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The log's clock is never the only one that says so."""
+"""Tests that the log's clock is trusted only when another clock confirms it."""
 
 from datetime import UTC, datetime, timedelta
 
@@ -14,7 +14,7 @@ far_off = pytest.mark.parametrize("off", [HOUR, -HOUR, YEAR, -YEAR])
 
 
 class Time:
-    """A machine's two clocks.  Assign ``now`` to set one, as an operator would."""
+    """A fake wall clock and monotonic clock. Assign to ``now`` to simulate setting the system time."""
 
     def __init__(self, now: datetime) -> None:
         self.now, self.elapsed = now, 0.0
@@ -72,7 +72,7 @@ def test_a_clock_that_was_set_writes_nothing_until_it_is_right_or_another_agrees
     assert "according to the time elapsed" in objection(clock)
     time.now -= off
     assert not objection(clock)
-    time.now += HOUR  # in which the whole machine stood still, and counted nothing
+    time.now += HOUR  # The server was paused for an hour, so its monotonic clock did not advance.
     clock.compare_with_caller(time.now)
     assert not objection(clock)
 
@@ -87,7 +87,7 @@ def test_a_member_whose_clock_is_as_wrong_as_one_that_was_set_outvotes_no_others
         assert objection(clock)
         time.pass_by(MINUTE)
         clock.compare_with_caller(time.now - off)
-    time.pass_by(6 * MINUTE)  # in which the others say nothing: the machine may have stood still
+    time.pass_by(6 * MINUTE)  # No other caller connects, so the server may really have been paused.
     clock.compare_with_caller(time.now)
     assert not objection(clock)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Threads outlive errors, and a queue forgets nothing that it took."""
+"""Tests that workers survive errors, and that the queue answers every item that it accepted."""
 
 import queue
 

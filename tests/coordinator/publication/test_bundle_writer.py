@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Directories get what callers get, and are tried again until they have it."""
+"""Tests that publish directories get the same files as API callers, and that failed writes are retried."""
 
 import shutil
 from collections.abc import Iterator
@@ -35,7 +35,7 @@ def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def written(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The names that were given to a directory, in order."""
+    """Record the names of the files that are written to a publish directory, in order."""
     names: list[str] = []
     for method in (PublishDirectory.add, PublishDirectory.replace):
 

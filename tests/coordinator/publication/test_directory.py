@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files are published whole, for all to read, and through no link."""
+"""Tests that published files are written atomically, are world-readable, and never follow symlinks."""
 
 import errno
 import os

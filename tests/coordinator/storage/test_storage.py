@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which databases are opened, and what a transaction does in them."""
+"""Tests which databases can be opened, and how transactions behave."""
 
 import sqlite3
 from collections.abc import Iterator

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator that approves releases, and prints those that are acknowledged, until it is killed."""
+"""A subprocess that approves releases and prints each acknowledged release until it is killed."""
 
 import os
 import sys

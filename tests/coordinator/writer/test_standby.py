@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Of several coordinators one writes, and no kill loses or doubles what was acknowledged."""
+"""Tests that only one coordinator writes, and that a crash never loses or duplicates acknowledged work."""
 
 import os
 import random
@@ -87,7 +87,7 @@ def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
 def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_runs(
     db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # frozen, too
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # Its watchdog freezes too.
     standby, thawed = db_org.start(has_mark=False), threading.Event()
 
     def freeze(batch: Batch) -> None:

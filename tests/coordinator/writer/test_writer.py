@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The writer answers once work is durable, and work that fails leaves nothing."""
+"""Tests that the writer answers only after work is durable, and that failed work changes nothing."""
 
 import threading
 from collections.abc import Callable, Iterator
@@ -22,7 +22,7 @@ HOUR = timedelta(hours=1)
 
 @contextmanager
 def one_batch(db_org: DatabaseOrg) -> Iterator[None]:
-    """Keep the writer busy, so that all which is sent meanwhile waits together."""
+    """Keep the writer busy, so that all work submitted inside the block ends up in one batch."""
     began, go = threading.Event(), threading.Event()
 
     def linger(_: Batch) -> None:

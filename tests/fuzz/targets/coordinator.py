@@ -27,7 +27,7 @@ from coordinator.grpc_api.caller_limits import ConcurrencySlot
 from coordinator.grpc_api.dispatch import CallDispatcher
 from coordinator.grpc_api.servicer import CoordinatorServicer
 from coordinator.log.recovery import import_log
-from coordinator.membership.membership import Membership, tend
+from coordinator.membership.membership import Membership, run_maintenance
 from coordinator.membership.store import EnrollmentCredential, put
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
@@ -105,7 +105,7 @@ class _Site:
             self._storage, lambda: [secret("log")], clock=LogClock(lambda: _NOW, float)
         )
         self.writer.clock.record_agreement()
-        self.writer.keys.read_again()
+        self.writer.keys.reload()
         self.writer._take_over()
         self.membership = Membership(self.writer)
         self.membership.refresh()
@@ -117,11 +117,11 @@ class _Site:
         if self._database.serialize() != self._stored:
             try:
                 check_honest(may_change, "it was refused, and has changed the database")
-                self.writer.run(tend).result()
+                self.writer.run(run_maintenance).result()
                 self.membership.refresh()
-                self.membership.roll.pending(at=_NOW)
+                self.membership.directory.pending(at=_NOW)
             finally:
-                self.writer._session.close()
+                self.writer._writer_lock.close()
                 self._first.backup(self._database)
                 self._start()
 
@@ -179,7 +179,7 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
         raise QuorumsealError(code)
 
     ThresholdKeyManager(site.host)
-    admission, limits = OidcAdmission(site.host, secret("ci")), Limits(stranger_seconds=0)
+    admission, limits = OidcAdmission(site.host, secret("ci")), Limits(auth_failure_seconds=0)
     answers = CoordinatorServicer(
         site.writer, site.membership, site.host.published, site.host.handlers.get, limits
     )
