@@ -43,7 +43,7 @@ class AddOnHost(Protocol):
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         """Submit a signed statement, and return when it is in the log."""
 
-    def report(self, add_on: str, about: str, error: UserFacingError | None) -> bool:
+    def report(self, add_on: str, about: str, error: UserFacingError | None, /) -> bool:
         """Record an add-on's current error for the host's operator, or clear it if ``error`` is None.
 
         Args:

@@ -39,7 +39,7 @@ import quorumseal
 from datetime import datetime
 from quorumseal.cli import main
 
-for add_on in ("images.verification", "release_key.copies.verification", "timestamps.demand"):
+for add_on in ("images.verification", "release_key.platform_signing.verification", "timestamps.verification"):
     importlib.import_module(f"quorumseal_addons.{add_on}")
 verified = quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat(at))
 codes = [main.main([*line.split(), "--trust", "trust.json", "--at", at]) for line in lines]

@@ -8,7 +8,7 @@ from signer_agent.home.home import AgentHome, AgentSettings
 from tests.harness.agents import code_of
 
 SHORTEST = (
-    'name = "alice"\norganisation = "acme"\ncoordinator = "acme.example:7443"\nagent_key = "agent.key"\n'
+    'name = "alice"\norganization = "acme"\ncoordinator = "acme.example:7443"\nagent_key = "agent.key"\n'
 )
 
 

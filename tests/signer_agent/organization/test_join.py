@@ -91,7 +91,9 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
     adding = "policy edit --add ci=builders --machine --yes"
     assert team.run("alice", adding, ends=3).code == "enrollment.uncompared"
     proposed = team.run("alice", f"{adding} --key {keys['key']}").text
-    assert all(text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol"))
+    assert all(
+        text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol")
+    )
     assert "It is waiting for bob or carol" in team.run("alice", "policy sign").text
     assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]
     assert team.run("ci", "join --json").json["listed"]

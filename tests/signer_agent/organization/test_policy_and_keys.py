@@ -12,7 +12,10 @@ pytestmark = pytest.mark.slow
 def test_a_file_is_checked_before_anybody_has_joined(team: ProcessOrg) -> None:
     file = team.machine(OPERATOR) / "policy.toml"
     file.write_text(FILE)
-    assert "policy.toml can be used to create the organization acme" in team.run(OPERATOR, "policy check policy.toml").text
+    assert (
+        "policy.toml can be used to create the organization acme"
+        in team.run(OPERATOR, "policy check policy.toml").text
+    )
     file.write_bytes(b"\xff\x1b[2J")
     assert team.run(OPERATOR, "policy check policy.toml", ends=3).code == "policy.mistake"
 
