@@ -52,7 +52,7 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     """Raise an error if a settings file has an unknown table, because a typo would leave an add-on off."""
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
-            reason = describe_settings_error(str(file), FormatError(f"[{name}] is not a known table"))
+            reason = describe_settings_error(str(file), f"[{name}] is not a known table")
             fix = f"Rename it to one of these, then restart: {', '.join(known)}." if known else "Remove it."
             raise UserFacingError("usage.settings", reason, fix)
 
