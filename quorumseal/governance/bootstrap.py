@@ -61,9 +61,7 @@ def draft_founding(
 ) -> Proposal:
     """Draft the first root of trust and policy. If a name enrolled twice, the later enrollment is used."""
     keyring = Keyring(
-        signing={
-            enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key is not None
-        },
+        signing={enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key},
         agents={
             enrollment.name: enrollment.agent_key
             for enrollment in enrollments

@@ -94,9 +94,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
 
 def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
     """Require one approval from each role that a different person can fill, or otherwise any two people."""
-    per_role = [
-        RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)
-    ]
-    filled = set(fill_seats(per_role, people).values())
-    quorum = tuple(requirement for requirement in per_role if requirement.role in filled)
+    wanted = [RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)]
+    filled = set(fill_seats(wanted, people).values())
+    quorum = tuple(requirement for requirement in wanted if requirement.role in filled)
     return quorum if len(quorum) > 1 else _ANY_TWO

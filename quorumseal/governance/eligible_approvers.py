@@ -42,10 +42,8 @@ def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
 def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the people whose requests could never pass, because their own approval would be needed."""
     listed = list(signers)
-    requesters = requesters_of(rule, listed)
-    return (
-        [] if rule.requester_counts else [name for name in indispensable(rule, listed) if name in requesters]
-    )
+    requesters = [] if rule.requester_counts else requesters_of(rule, listed)
+    return [name for name in indispensable(rule, listed) if name in requesters] if requesters else []
 
 
 def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
@@ -54,17 +52,15 @@ def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     Such signers appear in every assignment of signers to roles, so examining one assignment is sufficient.
     """
     roles_of = {signer.name: signer.roles for signer in signers if can_approve(signer, rule)}
-    assigned = fill_seats(rule.quorum, roles_of)
-    if len(assigned) < count_seats(rule.quorum):
-        return sorted(assigned)
+    filled = fill_seats(rule.quorum, roles_of)
+    if len(filled) < count_seats(rule.quorum):
+        return sorted(filled)
     # A role has a substitute if one of its members is unassigned, or is assigned to a role with a substitute.
     covered = set[str]()
     for _ in rule.quorum:
-        free = [
-            roles for name, roles in roles_of.items() if name not in assigned or assigned[name] in covered
-        ]
-        covered = {required.role for required in rule.quorum if any(required.role in roles for roles in free)}
-    return sorted(name for name, role in assigned.items() if role not in covered)
+        able = [roles for name, roles in roles_of.items() if name not in filled or filled[name] in covered]
+        covered = {required.role for required in rule.quorum if any(required.role in roles for roles in able)}
+    return sorted(name for name, role in filled.items() if role not in covered)
 
 
 def rules_for(action: Action, rules: Iterable[Rule]) -> list[Rule]:

@@ -52,14 +52,12 @@ def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
     check_needed(holders.names, holders.needed, policy)
     if was is None or (was.key, was.making) != (holders.key, holders.making):
         agents = agents_of(holders.names, current)
-        message = confirmation_text(
-            organisation, holders.key, holders.needed, agents, holders.making.dealings
-        )
+        signed = confirmation_text(organisation, holders.key, holders.needed, agents, holders.making.dealings)
         if not (
             agents == agents_of(holders.names, policy)
             and holders.needed <= len(agents) == len(holders.names) == len(holders.making.confirmations)
             and all(
-                _has_signed(agent, signature, message)
+                _has_signed(agent, signature, signed)
                 for agent, signature in zip(agents, holders.making.confirmations, strict=True)
             )
         ):

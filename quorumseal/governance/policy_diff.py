@@ -241,9 +241,8 @@ def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterat
     yield from _changed("deadline", was.deadline, now.deadline)
     yield from _changed("calendar", was.calendar, now.calendar)
     yield from _changed("approval_order", was.turns, now.turns)
-    yield from _changed(
-        "veto_window", was.veto_window, now.veto_window, weakens=now.veto_window < was.veto_window
-    )
+    is_shorter = now.veto_window < was.veto_window
+    yield from _changed("veto_window", was.veto_window, now.veto_window, weakens=is_shorter)
     for limit in "max_extensions", "report_within", "break_glass_per_quarter":
         old, new = getattr(was, limit), getattr(now, limit)
         yield from _changed(limit, old, new, weakens=new > old)

@@ -111,9 +111,7 @@ def _read_rule(fields: FieldReader) -> Rule:
     if not rule.products:
         raise FormatError(f"{fields.path('products')} must name a product")
     if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
-        raise FormatError(
-            f"{quorum.where} must require at least two approvals, or one person could {action} alone"
-        )
+        raise FormatError(f"{quorum.where} must require two approvals, or one person could {action} alone")
     return rule
 
 
@@ -156,9 +154,7 @@ def _read_settings(document: FieldReader) -> PolicySettings:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
     sources = _table(document, "sources")
     if products := sorted(_keys(sources)):
-        signed["sources"] = [
-            {"product": product, "repository": sources.text(product)} for product in products
-        ]
+        signed["sources"] = [{"product": name, "repository": sources.text(name)} for name in products]
     if jobs := _read_jobs(_table(document, "jobs")):
         signed["jobs"] = jobs
     if accounts := _read_accounts(_table(document, "accounts")):

@@ -77,14 +77,12 @@ def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
 
 def _break_glass_warnings(policy: Policy) -> Iterator[PolicyNotice]:
     for rule in rules_for(Action.BREAK_GLASS, policy.rules):
-        for regular in rules_for(Action.RELEASE, policy.rules):
-            if not regular.products & rule.products:
+        for full in rules_for(Action.RELEASE, policy.rules):
+            if not full.products & rule.products:
                 continue
-            if _people_needed(rule) >= _people_needed(regular):
+            if _people_needed(rule) >= _people_needed(full):
                 yield notice("break_glass_no_easier", approvals=count_seats(rule.quorum))
-            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(
-                regular.quorum
-            ):
+            elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(full.quorum):
                 yield notice("break_glass_by_one_role", products=rule.products)
 
 

@@ -58,21 +58,21 @@ def check_founding(
     return root
 
 
-def check_change(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> None:
+def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:
     """Check a proposed policy change, as described under "What signers must check" in the specification.
 
     No later verification step detects these problems, so they have to be caught before signing.
     """
-    state, policy = policy_context.state, proposal.policy
-    check_valid_successor(proposal, state, policy_context.history)
+    state, policy = context.state, proposal.policy
+    check_valid_successor(proposal, state, context.history)
     is_new_log = policy.log.origin != state.policy.log.origin
-    if is_new_log and proposal.inherited != policy_context.outcomes:
+    if is_new_log and proposal.inherited != context.outcomes:
         raise unsafe("new_log_differs")
     base = DraftBase(
         root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
     )
     _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
-    heads = policy_context.heads
+    heads = context.heads
     good_until = {key.id: heads.index(key.good_until) for key in policy.revoked_keys}
     if len(good_until) < len(policy.revoked_keys):
         raise unsafe("key_revoked_twice")
@@ -85,26 +85,26 @@ def check_change(proposal: Proposal, policy_context: PolicyContext, *, at: datet
     check_expiry(policy, at)
 
 
-def check_sponsored(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> None:
+def check_sponsored(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:
     """Reject a proposal that no current administrator has signed, unless it only changes the log.
 
     This prevents the coordinator from presenting its own policy changes to signers. The proposal's signatures
     must already have been verified. A signature on the new root of trust alone is not sufficient, because
     anyone could combine that root with a different policy.
     """
-    sponsors = sponsors_of(proposal, policy_context.state)
-    if not sponsors and not changes_only_log(proposal, policy_context, at=at):
+    sponsors = sponsors_of(proposal, context.state)
+    if not sponsors and not changes_only_log(proposal, context, at=at):
         raise unsafe("not_sponsored")
 
 
-def changes_only_log(proposal: Proposal, policy_context: PolicyContext, *, at: datetime) -> bool:
+def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime) -> bool:
     """Return whether a proposal changes only the log's key or origin.
 
     The proposal may also renew a policy that is about to expire.
     """
-    policy, state = proposal.policy, policy_context.state
+    policy, state = proposal.policy, context.state
     allowed = draft_log_change(
-        state, policy_context.history, origin=policy.log.origin, log_key=policy.log.key, at=at
+        state, context.history, origin=policy.log.origin, log_key=policy.log.key, at=at
     ).policy
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
@@ -119,12 +119,12 @@ def check_confirmed_keys(proposal: Proposal, fingerprints: Set[str]) -> None:
         raise unsafe("confirmed_key_missing", fingerprint=min(missing))
 
 
-def check_since(proposal: Proposal, policy_context: PolicyContext, since: datetime) -> None:
+def check_since(proposal: Proposal, context: PolicyContext, since: datetime) -> None:
     """Reject a revocation that keeps releases valid which this signer cannot prove to predate the theft."""
     revoked = proposal.policy.revoked_keys
-    latest = policy_context.heads.index(policy_context.head_before(since, {key.id for key in revoked}))
-    for key in set(revoked) - set(policy_context.state.policy.revoked_keys):
-        if policy_context.heads.index(key.good_until) > latest:
+    latest = context.heads.index(context.head_before(since, {key.id for key in revoked}))
+    for key in set(revoked) - set(context.state.policy.revoked_keys):
+        if context.heads.index(key.good_until) > latest:
             raise unsafe("revocation_too_late", since=since)
 
 

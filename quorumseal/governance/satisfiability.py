@@ -111,10 +111,8 @@ def _check_names(config: PolicyConfig) -> None:
     _check_known(
         "[sources]", [source.product for source in config.settings.sources or ()], products, "product"
     )
-    rule_counts = Counter(
-        (rule.action, product) for rule in config.rules for product in sorted(rule.products)
-    )
-    for (action, product), count in rule_counts.items():
+    counts = Counter((rule.action, product) for rule in config.rules for product in sorted(rule.products))
+    for (action, product), count in counts.items():
         if count > 1:
             raise invalid("duplicate_rule", count=count, action=action, product=product)
     try:

@@ -64,6 +64,4 @@ def change_text(change: PolicyChange) -> str:
 
 def changes_to_json(changes: Iterable[PolicyChange]) -> list[dict[str, object]]:
     """Return the ``differences`` field of a command's ``--json`` output."""
-    return [
-        {"about": change.about, "text": change_text(change), "weakens": change.weakens} for change in changes
-    ]
+    return [{"about": item.about, "text": change_text(item), "weakens": item.weakens} for item in changes]

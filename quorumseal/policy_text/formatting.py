@@ -23,7 +23,7 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
-_WORKING_WEEK: Final = BusinessCalendar().days
+_WEEKDAYS: Final = BusinessCalendar().days
 _ACTION_NOUNS: Final = {Action.REVOKE: "revocation", Action.BREAK_GLASS: "break-glass release"}
 _TEMPORARY_EFFECTS: Final = {
     Action.BREAK_GLASS: "An emergency release that expires after {} unless it gets the regular approvals.",
@@ -101,19 +101,21 @@ def _named(names: Set[str], noun: str) -> str:
 
 def _members_text(roles: Set[str]) -> str:
     """Return the subject of a sentence about the members of any of the given roles."""
-    others = [f"the {role} role" for role in sorted(roles - {EVERYONE})]
-    text = all_of(["anyone"] * (EVERYONE in roles) + others, "or")
-    return text[0].upper() + text[1:]
+    others = f"{all_of(roles - {EVERYONE}, 'or')} role"
+    if EVERYONE in roles:
+        return f"Anyone, including the {others}," if len(roles) > 1 else "Anyone"
+    return f"The {others}" if roles else "No one"
 
 
 def rule_text(rule: Rule) -> str:
     """Describe every field of a rule in complete sentences, except for its action and products."""
-    requester = "can" if rule.requester_counts else "cannot"
+    requester = "which can include" if rule.requester_counts else "not counting"
+    requesters_veto = rule.veto == rule.requesters
     sentences = [
         rule.lasts and _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)),
-        f"Requires {quorum_text(rule.quorum)}. The requester {requester} be one of the approvers.",
-        f"{_members_text(rule.requesters)} can request it.",
-        rule.veto and f"{_members_text(rule.veto)} can veto it.",
+        f"Requires {quorum_text(rule.quorum)}, {requester} the requester.",
+        f"{_members_text(rule.requesters)} can request {'or veto ' if requesters_veto else ''}it.",
+        rule.veto and not requesters_veto and f"{_members_text(rule.veto)} can veto it.",
         rule.waivable and f"A request can waive {_named(rule.waivable, 'check')}.",
     ]
     return " ".join(sentence for sentence in sentences if isinstance(sentence, str))
@@ -178,9 +180,7 @@ def span_text(span: timedelta | BusinessDuration) -> str:
 
 def calendar_text(calendar: BusinessCalendar) -> str:
     """Return business hours such as "Mon-Fri 09:00-17:00 UTC", followed by any holidays."""
-    days = (
-        "Mon-Fri" if calendar.days == _WORKING_WEEK else ", ".join(day[:3].title() for day in calendar.days)
-    )
+    days = "Mon-Fri" if calendar.days == _WEEKDAYS else ", ".join(day[:3].title() for day in calendar.days)
     holidays = f", except {all_of(calendar.holidays)}" if calendar.holidays else ""
     text = f"{days} {calendar.starts}-{calendar.ends} {calendar.zone}{holidays}"
     return visible(text, limit=len(text))

@@ -59,6 +59,5 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
 
 def _settings_error(file: Path, error: FormatError) -> UserFacingError:
     next_step = "Correct the file. If it was written for a newer version of Quorumseal, install that version."
-    return UserFacingError(
-        "usage.settings", describe_settings_error(str(file), str(error.facts["detail"])), next_step
-    )
+    reason = describe_settings_error(str(file), str(error.facts["detail"]))
+    return UserFacingError("usage.settings", reason, next_step)

@@ -49,9 +49,7 @@ class Options(AgentOptions, YesOption):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="the signer whose keys to block")
-    parser.add_argument(
-        "--key", action="append", default=[], metavar="FINGERPRINT", help="block only this key"
-    )
+    parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this key")
     parser.add_argument("--reason", type=read_text, metavar="TEXT", help="why the keys must be blocked")
     add_yes_option(parser)
     add_agent_options(parser)
@@ -80,9 +78,7 @@ def run(options: Options) -> int:
             screen.say(Severity.WAITING, f"You signed the block. {TRANSFER_HINT}")
         else:
             key_options = "".join(f" --key {selected}" for selected in options.key)
-            screen.say(
-                Severity.WAITING, f"You signed, but blocking these keys of {name} needs a second person."
-            )
+            screen.say(Severity.WAITING, f"You signed. Blocking these keys of {name} needs a second person.")
             screen.command("Ask a colleague to run:", f"quorumseal key block {name}{key_options}")
     return ExitCode.DONE
 
@@ -94,9 +90,7 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
     command = agent.home.command("policy show --keys")
     if name not in known and all(owner != name for owner, _ in owners_in(agent.history).values()):
         reason = f"No policy has ever listed a signer named {shell_quote(name)}"
-        raise UserFacingError(
-            "key.unknown", reason, "To list the signers and their keys, run:", command=command
-        )
+        raise UserFacingError("key.unknown", reason, "To list the signers and keys, run:", command=command)
     if unknown := set(selected) - listed.keys():
         reason = f"The policy does not list the key {shell_quote(min(unknown))} for {name}"
         raise UserFacingError("key.unknown", reason, "To list their keys, run:", command=command)
@@ -168,7 +162,7 @@ def _draw_blocked(
     screen.say(severity, f"The keys of {name} are blocked. Your users trust them until they are revoked.")
     if invitation is None:
         screen.command(
-            "To set up a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
+            "For a new computer, ask the operator to run:", f"quorumseal coordinator invite {name}"
         )
     else:
         code = format_log_verification_code(agent.state).replace(" ", "")
@@ -177,9 +171,7 @@ def _draw_blocked(
             f" write to, which may rule out {name}'s email and chat:",
             f"quorumseal join {shell_quote(invitation)} --code {code}",
         )
-    screen.command(
-        "To revoke a suspicious release:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT")
-    )
+    screen.command("To revoke a suspect release:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT"))
     screen.command(
         f"To replace the keys, the administrators run this with the last TIME when {name}'s keys were safe:",
         agent.home.command("policy sign --since TIME"),

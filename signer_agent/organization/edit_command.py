@@ -135,16 +135,16 @@ def read_policy_file(path: str) -> PolicyConfig:
 
 
 def draft_checked(
-    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, policy_context: PolicyContext
+    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, context: PolicyContext
 ) -> Proposal:
     """Draft a proposal, and apply the same checks to it that the other administrators will apply."""
-    if config.organisation != (joined := policy_context.state.root.organisation):
+    if config.organisation != (joined := context.state.root.organisation):
         reason = f"The policy file is for {config.organisation}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
         raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
-    enrollments = proposals.open_enrollments(agent.link.get_pending(), policy_context.state)
-    proposal = draft_change(config, edit_options, enrollments, policy_context, at=now())
-    check_change(proposal, policy_context, at=now())
+    enrollments = proposals.open_enrollments(agent.link.get_pending(), context.state)
+    proposal = draft_change(config, edit_options, enrollments, context, at=now())
+    check_change(proposal, context, at=now())
     return proposal
 
 
@@ -159,8 +159,8 @@ def propose_for_add_on(
 def _propose(
     agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> None:
-    policy_context = proposals.read_memory(agent)
-    state, proposal = policy_context.state, draft_checked(agent, config, edit_options, policy_context)
+    context = proposals.read_memory(agent)
+    state, proposal = context.state, draft_checked(agent, config, edit_options, context)
     if not edit_options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy
     ):
@@ -170,9 +170,7 @@ def _propose(
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(
-        agent, proposal, policy_context, since=edit_options.since, yes=yes, as_json=as_json
-    )
+    proposals.show_and_sign(agent, proposal, context, since=edit_options.since, yes=yes, as_json=as_json)
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:
@@ -197,6 +195,4 @@ def _read_member(text: str) -> tuple[str, frozenset[str]]:
     try:
         return check_name(name), frozenset(map(check_name, filter(None, roles.split(","))))
     except FormatError:
-        raise ArgumentTypeError(
-            "expected a lowercase name and roles, like dave=engineering,release"
-        ) from None
+        raise ArgumentTypeError("expected lowercase names, like dave=engineering,release") from None

@@ -45,16 +45,12 @@ def prepare_home(
     """
     earlier, directory = home.read_settings() if home.has_joined else None, shell_quote(str(home.directory))
     if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
-        reason = (
-            f"{directory} is already the agent home directory of {earlier.name} at {earlier.organisation}"
-        )
+        reason = f"{directory} is already the agent home of {earlier.name} at {earlier.organisation}"
         raise UserFacingError("usage.home", reason, "Specify a different directory with --home.")
     has_root = home.read_trust() is not None and not is_air_gapped
     if choice.is_new and has_root and not _is_enrolled_by(home, invitation):
         reason = f"Cannot create a new key, because {directory} already has keys and joining again keeps them"
-        raise UserFacingError(
-            "usage.home", reason, "If the keys are lost or stolen, move that directory first."
-        )
+        raise UserFacingError("usage.home", reason, "If they are lost or stolen, move that directory first.")
     certificate, signs = (
         (None, True) if is_air_gapped else _contact_coordinator(invitation, is_new=not earlier)
     )

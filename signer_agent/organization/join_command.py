@@ -58,9 +58,7 @@ class Options(AgentOptions, YesOption, KeySelectionOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "line", nargs="?", metavar="INVITATION", help="if omitted or -, read from standard input"
-    )
+    parser.add_argument("line", nargs="?", metavar="INVITATION", help="default (or -): read standard input")
     add_key_options(parser)
     parser.add_argument("--code", help="join only if the verification code matches this one from a colleague")
     parser.add_argument("--no-wait", action="store_true", help="do not wait for the other initial signers")
@@ -208,9 +206,7 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
 def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     """Tell a signer whose keys are not in the policy yet how the administrators can add them."""
     name, keyring, organization = agent.settings.name, keyring_of(state.policy), state.root.organisation
-    screen.say(
-        Severity.WAITING, f"You joined {organization}, but cannot sign until the policy lists your keys."
-    )
+    screen.say(Severity.WAITING, f"You joined {organization}, but the policy does not list your keys yet.")
     screen.line(f"That change must be signed by {root_text(state.root)}. Read these fingerprints to them:")
     screen.facts(zip(("Signing key", "Agent key"), map(fingerprint, own_keys(agent)), strict=True))
     if name not in keyring.signing:

@@ -170,9 +170,7 @@ class JoinConfirmation:
         """Ask a user who joins an existing organization to confirm its current policy and log."""
         if self._shown is not None:
             reason = "The coordinator's log starts with a different policy from the one that you were shown"
-            raise UserFacingError(
-                "join.changed", reason, "Do not trust this coordinator. Warn your colleagues."
-            )
+            raise UserFacingError("join.changed", reason, "Do not trust it, and warn your colleagues.")
         check_size(state.root, state.policy)
         screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
         screen.say(Severity.WAITING, f"Join {state.root.organisation}? Its policy expires on {expiry}.")
@@ -184,9 +182,7 @@ class JoinConfirmation:
         if self._code is None:
             heading = 'Call a colleague, and check that "quorumseal policy show" gives them this code.'
             draw_code(screen, heading, format_log_verification_code(state))
-            screen.line(
-                'If their number before the colon differs, cancel and pass their code to "join --code".'
-            )
+            screen.line('If the number before the colon differs, pass their code to "join --code".')
         else:
             current = load_policy(self._agent.history, state.policy.digest)
             check_code_of_log(self._code, self._agent, covering=current.position)
@@ -194,9 +190,7 @@ class JoinConfirmation:
 
     def _confirm(self, *, signs: bool) -> None:
         if self._code is not None:
-            self._screen.say(
-                Severity.PROVED, "The verification code matches the one you provided.", indent=GAP
-            )
+            self._screen.say(Severity.PROVED, "The verification code matches the one you gave.", indent=GAP)
         elif self._yes:
             self._screen.say(Severity.UNKNOWN, _UNCHECKED)
         if signs:

@@ -60,9 +60,7 @@ class ChosenKey(Frozen, kw_only=False):
 def add_key_options(parser: ArgumentParser) -> None:
     """Add the options that select a signing key and its passphrase."""
     key, passphrase = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
-    key.add_argument(
-        "--key", metavar="SOURCE", help="use a key file, an ssh-add -l fingerprint, or ADDRESS#PEM"
-    )
+    key.add_argument("--key", metavar="SOURCE", help="a key file, an ssh-add -l fingerprint, or ADDRESS#PEM")
     key.add_argument("--new-key", action="store_true", help="create a key in the agent home directory")
     passphrase.add_argument("--passphrase-file", metavar="FILE", help="always read the passphrase from FILE")
     passphrase.add_argument("--no-passphrase", action="store_true", help="store a new key unencrypted")
@@ -101,11 +99,9 @@ def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
 
 def _ask_which(sources: list[str], screen: Screen) -> str | None:
     screen.line("Which key do you want to sign with?")
-    numbered = {str(number): source for number, source in enumerate(sources, start=1)}
-    screen.facts(
-        [*((number, shell_quote(source)) for number, source in numbered.items()), ("n", "a new key")]
-    )
-    answers = {**numbered, "": sources[0], "n": None}
+    options = {str(number): source for number, source in enumerate(sources, start=1)}
+    screen.facts([*((number, shell_quote(source)) for number, source in options.items()), ("n", "a new key")])
+    answers = {**options, "": sources[0], "n": None}
     while (answer := ask('Type a number or "n", or press Enter for key 1: ').lower()) not in answers:
         pass
     return answers[answer]

@@ -108,15 +108,13 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
         raise UserFacingError("proposal.not_yours", reason, "Ask one of them to run this command.")
     if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
         reason = "You cannot propose a change that removes all of this agent's keys from the root of trust"
-        raise UserFacingError(
-            "proposal.not_yours", reason, "Ask a remaining administrator to propose it first."
-        )
+        raise UserFacingError("proposal.not_yours", reason, "Have a remaining administrator propose it.")
 
 
 def show_and_sign(
     agent: Agent,
     proposal: Proposal,
-    policy_context: PolicyContext,
+    context: PolicyContext,
     *,
     since: datetime | None,
     yes: bool,
@@ -126,11 +124,11 @@ def show_and_sign(
 
     The caller must already have checked the proposal. ``since`` is the time of the theft, if it was given.
     """
-    state, screen = policy_context.state, open_screen(as_json=as_json)
+    state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
     is_assumed = bool(revoked) and since is None and not sponsors_of(proposal, state)
-    theft = assumed_theft_time(revoked, policy_context, at=now()) if is_assumed else since
-    review = review_change(proposal, policy_context, since=theft, at=now())
+    theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since
+    review = review_change(proposal, context, since=theft, at=now())
     question = f"Sign this change to {state.root.organisation}'s policy?"
     if review.signed_by:
         question += (
@@ -143,9 +141,7 @@ def show_and_sign(
         text = f"Adopting this change invalidates another proposal, which {all_of(signers)} signed: {name}"
         screen.say(Severity.FACT, text, indent=GAP)
     if theft and is_assumed:
-        text = (
-            f"The keys are assumed to be stolen since {time_text(theft)}. If you know when, add --since TIME."
-        )
+        text = f"The assumed time of the theft is {time_text(theft)}. To correct it, add --since TIME."
         screen.say(Severity.UNKNOWN, text, indent=GAP)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     if not sources:
@@ -216,9 +212,7 @@ def report_proposal(
         screen.say(
             Severity.CLAIM, "The coordinator no longer accepts this agent, as the new policy requires."
         )
-        screen.command(
-            "Ask a remaining member to confirm that the policy is active:", "quorumseal policy show"
-        )
+        screen.command("Ask another member to confirm that the policy is active:", "quorumseal policy show")
     elif agent.is_air_gapped:
         screen.say(Severity.WAITING, f"You signed the proposal. {TRANSFER_HINT}")
     else:
@@ -254,9 +248,7 @@ def _draw_adopted(
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")
     _draw_interrupted(agent, screen)
     if review.invalidated:
-        screen.command(
-            "To request reapproval of the invalid releases:", agent.home.command("request --reapprove")
-        )
+        screen.command("To reapprove the invalid releases:", agent.home.command("request --reapprove"))
 
 
 def _draw_interrupted(agent: Agent, screen: Screen) -> None:

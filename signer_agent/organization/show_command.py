@@ -45,9 +45,7 @@ class Options(AgentOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     form = parser.add_mutually_exclusive_group()
-    form.add_argument(
-        "--toml", action="store_true", help="print the policy as a policy.toml file for editing"
-    )
+    form.add_argument("--toml", action="store_true", help="print the policy as policy.toml, for editing")
     form.add_argument("--trust", action="store_true", help="print a trust file for your users")
     form.add_argument("--keys", action="store_true", help="list the fingerprints of all keys")
     add_agent_options(parser)
@@ -114,14 +112,10 @@ def _draw(agent: Agent, state: LogState) -> None:
         keys = "another key" if name in keyring.signing else "keys"
         screen.say(Severity.CLAIM, f"Someone has enrolled {keys} under the name {name}.")
     if blocked := _blocked_names(state):
-        screen.say(
-            Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, but your users still trust them."
-        )
+        screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, but users still trust them.")
         screen.command("To revoke them:", agent.home.command("policy sign"))
         unblock = " ".join(f"--unblock {name}" for name in blocked)
-        screen.command(
-            "To unblock them if they were not stolen:", agent.home.command(f"policy edit {unblock}")
-        )
+        screen.command("To unblock them if they are safe:", agent.home.command(f"policy edit {unblock}"))
     for proposal in open_proposals(pending, agent):
         waiting_for = awaited_text(missing_signatures(proposal, state)) or "the coordinator to adopt it"
         screen.say(Severity.WAITING, f"A proposal is waiting for {waiting_for}.")

@@ -73,13 +73,13 @@ def sign_pending_proposal(
     Returns:
         False if there is nothing to sign.
     """
-    policy_context, pending = proposals.read_memory(agent), agent.link.get_pending()
-    state = policy_context.state
+    context, pending = proposals.read_memory(agent), agent.link.get_pending()
+    state = context.state
     _check_nothing_lost(agent, pending)
     proposed = open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
-        _check(proposal, policy_context, edit_options)
+        _check(proposal, context, edit_options)
     else:
         for skipped in proposed:
             if names := blocked_signers_of(skipped, state):
@@ -87,39 +87,37 @@ def sign_pending_proposal(
                     f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
                     " To sign it anyway, get its name from the administrator who proposed it."
                 )
-        sound = [proposal for proposal in proposed if _can_offer(proposal, policy_context, edit_options)]
+        sound = [proposal for proposal in proposed if _can_offer(proposal, context, edit_options)]
         if sound:
-            proposal = _choose(agent, sound, policy_context)
+            proposal = _choose(agent, sound, context)
             if yes:
-                check_may_sign_unnamed(agent, proposal, policy_context)
+                check_may_sign_unnamed(agent, proposal, context)
         else:
             enrollments = proposals.open_enrollments(pending, state)
             proposal = draft_change(
-                plan_of(state.root, state.policy), edit_options, enrollments, policy_context, at=now()
+                plan_of(state.root, state.policy), edit_options, enrollments, context, at=now()
             )
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
-                    _check(skipped, policy_context, edit_options)
+                    _check(skipped, context, edit_options)
                 return False
             proposals.check_may_propose(agent, proposal)
-    review = review_change(proposal, policy_context, at=now())
+    review = review_change(proposal, context, at=now())
     name = agent.settings.name
     if name in review.signed_by and name not in awaited_signers(proposal, state):
         proposals.report_proposal(agent, proposal, review, state, since=edit_options.since, as_json=as_json)
     else:
-        proposals.show_and_sign(
-            agent, proposal, policy_context, since=edit_options.since, yes=yes, as_json=as_json
-        )
+        proposals.show_and_sign(agent, proposal, context, since=edit_options.since, yes=yes, as_json=as_json)
     return True
 
 
-def check_may_sign_unnamed(agent: Agent, proposal: Proposal, policy_context: PolicyContext) -> None:
+def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyContext) -> None:
     """Refuse to sign another administrator's proposal that the user has neither read nor named.
 
     Otherwise, a thief with one administrator's key could propose anything and wait for someone's ``--yes``.
     """
-    sponsors = sponsors_of(proposal, policy_context.state)
-    if agent.settings.name in sponsors or changes_only_log(proposal, policy_context, at=now()):
+    sponsors = sponsors_of(proposal, context.state)
+    if agent.settings.name in sponsors or changes_only_log(proposal, context, at=now()):
         return
     raise UserFacingError(
         "proposal.unnamed",
@@ -134,44 +132,40 @@ def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
     origin, stale = agent.state.policy.log.origin, agent.stale
     origins = (proposal.policy.log.origin for proposal in pending.proposals)
     if stale and stale.code == "log.behind" and any(other != origin for other in origins):
-        reason = (
-            "The coordinator lacks entries that this computer has, and a new log would lose them permanently"
-        )
+        reason = "The coordinator lacks entries that your copy has, and a new log would lose them forever"
         next_step = "The operator must first restore the log from your copy. To export your copy, run:"
         raise UserFacingError(stale.code, reason, next_step, command=stale.command)
 
 
-def _check(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> None:
-    check_sponsored(proposal, policy_context, at=now())
-    check_change(proposal, policy_context, at=now())
+def _check(proposal: Proposal, context: PolicyContext, edit_options: PolicyEditOptions) -> None:
+    check_sponsored(proposal, context, at=now())
+    check_change(proposal, context, at=now())
     check_confirmed_keys(proposal, edit_options.confirmed)
     if edit_options.since is not None:
-        check_since(proposal, policy_context, edit_options.since)
+        check_since(proposal, context, edit_options.since)
 
 
-def _can_offer(proposal: Proposal, policy_context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
+def _can_offer(proposal: Proposal, context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
     """Return whether a proposal may be offered to a signer who did not specify it by name.
 
     A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
     ignore blocks, because no other policy can be adopted before it.
     """
     try:
-        _check(proposal, policy_context, edit_options)
+        _check(proposal, context, edit_options)
     except QuorumsealError:
         return False
-    policy, state = proposal.policy, policy_context.state
+    policy, state = proposal.policy, context.state
     is_new_log = policy.log.origin != state.policy.log.origin
     return not blocked_signers_of(proposal, state) and (is_new_log or not unresolved_blocks(policy, state))
 
 
-def _choose(agent: Agent, sound: list[Proposal], policy_context: PolicyContext) -> Proposal:
+def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Proposal:
     """Return the proposal that is waiting for the user's signature. Fail if there are several."""
-    name, state = agent.settings.name, policy_context.state
+    name, state = agent.settings.name, context.state
     waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:
-        reason = (
-            f"Several proposals are waiting for your signature: {all_of(map(proposals.name_of, waiting))}"
-        )
+        reason = f"Several proposals are waiting for you: {all_of(map(proposals.name_of, waiting))}"
         next_step = "Specify one of them by name. To review the last one, run:"
         command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
         raise UserFacingError("proposal.several", reason, next_step, command=command)
@@ -194,7 +188,5 @@ def _report_nothing(agent: Agent, *, as_json: bool) -> None:
         print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
         return
     screen = open_screen(as_json=False)
-    screen.say(
-        Severity.FACT, "There are no proposals to sign, and no keys are waiting to be added or revoked."
-    )
+    screen.say(Severity.FACT, "There is no proposal to sign, and no key is waiting to be added or revoked.")
     screen.command("To propose a change:", agent.home.command("policy edit"))

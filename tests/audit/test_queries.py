@@ -74,7 +74,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
     answer = check(quarter)
     assert answer.exit == 3
     assert "A request can waive the scan check" in answer.text
-    assert "Also dan: key revoked" in answer.text
+    assert "Also: Revoke dan's signing key" in answer.text
     assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
 

@@ -135,14 +135,14 @@ def test_a_policy_is_described_whole() -> None:
         replace(config, settings=replace(config.settings, drill=True)), at=START
     )
     others = "pat (no role; 0 keys), rita (managers)"
-    anyone = "The requester can be one of the approvers. Anyone can request it."
+    anyone = "which can include the requester. Anyone can request it."
     release = (
-        "Requires 1 approval each from engineering and security. The requester cannot be one of the "
-        "approvers. The managers role can request it. The security role can veto it."
+        "Requires 1 approval each from engineering and security, not counting the requester. "
+        "The managers role can request it. The security role can veto it."
     )
     break_glass = (
         "An emergency release that expires after 2 days unless it gets the regular approvals. Requires "
-        f"1 approval from engineering and 1 approval from security (with the scan check). {anyone} "
+        f"1 approval from engineering and 1 approval from security (with the scan check), {anyone} "
         "A request can waive the scan check."
     )
     emergencies = (
@@ -158,7 +158,7 @@ def test_a_policy_is_described_whole() -> None:
         ("Machine signer", "ci (managers)"),
         ("Rules for", "gadget and widget"),
         ("  Release", release),
-        ("  Revoke", f"Requires any 2 people. {anyone}"),
+        ("  Revoke", f"Requires any 2 people, {anyone}"),
         ("Rules for", "gadget"),
         ("  Break-glass", break_glass),
         (

@@ -101,7 +101,7 @@ def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
         with suppress(QuorumsealError):
             (unseen if screen(proposal) == honest else seen).add(path)
     assert unseen == {"policy.log.key.public", "policy.log.origin"}, "these are the coordinator's own"
-    assert {"policy.notes.demo", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
+    assert {"policy.notes.drill", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
 
 
 def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:

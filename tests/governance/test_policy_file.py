@@ -70,7 +70,7 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         (
             "{ everyone = 2 }",
             "{ everyone = 1 }",
-            "rule 2, quorum must require at least two approvals, or one person could revoke",
+            "rule 2, quorum must require two approvals, or one person could revoke",
         ),
         ('products = ["gadget"]', "products = []", "rule 3, products must name a product"),
         ("checks = { security", "checks = { legal", "rule 3, checks.legal: this role is not in the quorum"),

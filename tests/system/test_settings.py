@@ -13,6 +13,8 @@ import pytest
 from coordinator.server.settings import in_directory, read_settings
 from quorumseal.addon_registry import COORDINATOR_TABLES
 from quorumseal.errors import QuorumsealError
+from quorumseal.governance.facts import PolicyError
+from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.system.settings import require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.edit_command import read_policy_file
@@ -45,10 +47,17 @@ def read_coordinator_file(file: Path) -> None:
     require_known_tables(file, COORDINATOR_TABLES)
 
 
+def read_edited_policy(file: Path) -> None:
+    try:
+        read_policy_file(str(file))
+    except PolicyError as error:
+        raise explain_policy_error(error) from None
+
+
 FILES: dict[str, tuple[str, Callable[[Path], object]]] = {
     "coordinator.toml": (COORDINATOR, read_coordinator_file),
     "agent.toml": (AGENT, lambda file: AgentHome(file.parent).read_settings()),
-    "edited.toml": (POLICY + JOB, lambda file: read_policy_file(str(file))),
+    "edited.toml": (POLICY + JOB, read_edited_policy),
 }
 
 

@@ -155,4 +155,4 @@ def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Fou
 def test_a_home_serves_one_name(alice: Founder) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
     # The length of the path decides where the line wraps.
-    assert "is already the agent home directory of alice at acme" in " ".join(alice.screen.split())
+    assert "is already the agent home of alice at acme" in " ".join(alice.screen.split())

@@ -59,7 +59,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     new = team.run("carol-new", f"join {line} --no-passphrase --yes --json").json["key"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
-    assert "The keys are assumed to be stolen since" in team.run("alice", "policy sign", ends=2).text
+    assert "The assumed time of the theft is" in team.run("alice", "policy sign", ends=2).text
     assert team.run("alice", "policy sign --yes", ends=3).code == "enrollment.uncompared"
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert (new in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (True, False, True)
