@@ -26,10 +26,10 @@ def write_cosign_script(requirement: SignatureRequirement) -> str:
         image_type=requirement.image_type,
         file_type=requirement.file_type,
         bundle="files" if requirement.by_release_key else "$1",
-        said=field_pattern.replace(".", r"\."),
+        pattern=field_pattern.replace(".", r"\."),
         envelope=_ENVELOPE,
-        asked=signer_checks,
-        needs=group_checks,
+        signer_checks=signer_checks,
+        group_checks=group_checks,
     )
 
 
@@ -43,7 +43,7 @@ _SCRIPT: Final = r"""#!/bin/sh
 {{
 {remarks}set -eu
 
-target=${{1-}} directory=${{2-}} pattern='{said}' digest=- others='^$' path="" name=""
+target=${{1-}} directory=${{2-}} pattern='{pattern}' digest=- others='^$' path="" name=""
 case $#:$target in
 1:*@sha256:*[!0-9a-f]* | 1:*@sha256:) set -- ;;
 1:*@sha256:*)
@@ -114,12 +114,12 @@ require() {{ # Requires $1 signers for the roles $2. The remaining arguments are
     [ "$met" -ge "$count" ] || short=yes
 }}
 
-{asked}
+{signer_checks}
 [ "$signers" != " " ] || {{ echo "no valid signature was found${{error:+: $error}}" >&2 && signers=none; }}
 # Count each request separately. Two requests that both failed must not add up to a quorum.
 for ceremony in $(printf '%s\n' $signers | sed 's,/.*,,' | sort -u); do
 short=""
-{needs}
+{group_checks}
 [ -n "$short" ] || exit 0
 done
 exit 1

@@ -85,6 +85,7 @@ def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Findin
 
 
 def main() -> None:
+    """Read image queries from standard input, and write their descriptions to standard output."""
     queries = read_file(sys.stdin.buffer.read(), ImageQueries)
     sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(queries.images)))))
 

@@ -55,6 +55,7 @@ def begin_memory(directory: Path, trust: TrustFile) -> None:
 
 
 def read_host_state(directory: Path) -> SigningHostState:
+    """Read the signing host's saved trust file and revocations from ``directory``."""
     return read_file(read_bytes(str(directory / STATE_FILE_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
 
 

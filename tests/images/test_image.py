@@ -202,7 +202,7 @@ def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: FakeRe
     )
     for listed, says in (
         ([entry] * 2, "but lists 2"),
-        ([], "this one 0"),
+        ([], "but lists 0"),
         ([{**entry, "platform": variant} for variant in variants], "but lists 65"),
         ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
     ):

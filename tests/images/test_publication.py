@@ -99,7 +99,7 @@ def test_what_was_made_for_an_earlier_release_of_a_version_is_not_handed_out_wit
     sign(site, asked, "release")
     for request, count in ((digest_of(b"the revoked one"), 0), (asked.digest, 1)):
         keep_delivered(
-            site.host.remember, "signatures", "widget@1.0", DeliveryRecord(request=request, edition="")
+            site.host.put_value, "signatures", "widget@1.0", DeliveryRecord(request=request, edition="")
         )
         assert len(site.host.published(asked.digest).beside) == count
 

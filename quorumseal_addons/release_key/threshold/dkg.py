@@ -88,6 +88,7 @@ class DkgParams(JsonObject):
 
     @property
     def dealers(self) -> tuple[Participant, ...]:
+        """The participants who contribute a secret: the old holders in a reshare, or else all holders."""
         return self.old_holders or self.holders
 
     def number_of(self, name: str) -> int:
@@ -130,6 +131,7 @@ class ThresholdKey(JsonObject):
 
     @property
     def public_key(self) -> PublicKey:
+        """The group public key, against which the threshold signatures verify."""
         return PublicKey.from_raw(Scheme.ED25519, self._commitments[0])
 
     @property

@@ -108,8 +108,8 @@ class HolderPollQueue:
             read_commitment(message.commitment or b"")
         poll = PendingPoll(shares=message.shares, commitment=message.commitment or b"", request=Future())
         with self._changed:
-            if asked := self._awaiting.pop(holder, None):
-                asked.set_result(message.answer)
+            if awaited := self._awaiting.pop(holder, None):
+                awaited.set_result(message.answer)
             self._waiting[holder] = poll
             self._changed.notify_all()
         return poll.request
@@ -157,20 +157,20 @@ class HolderPollQueue:
         A holder who does not respond in time is omitted. So is an agent that was restarted, because its next
         poll contains no response.
         """
-        asked, serialized = dict[Future[HolderResponse | None], Participant](), write_message(request)
+        awaited, serialized = dict[Future[HolderResponse | None], Participant](), write_message(request)
         with self._changed:
             for holder, call in taken.items():
                 if call.request.set_running_or_notify_cancel():
                     self._awaiting[holder] = future = Future[HolderResponse | None]()
-                    asked[future] = holder
+                    awaited[future] = holder
                     call.request.set_result(serialized)
         responses = {}
         with suppress(TimeoutError):
-            for future in as_completed(asked, MAX_RESPONSE_SECONDS):
+            for future in as_completed(awaited, MAX_RESPONSE_SECONDS):
                 if (response := future.result()) is not None:
-                    responses[asked[future]] = response
+                    responses[awaited[future]] = response
         with self._changed:
             self._awaiting = {
-                holder: future for holder, future in self._awaiting.items() if future not in asked
+                holder: future for holder, future in self._awaiting.items() if future not in awaited
             }
         return responses

@@ -88,4 +88,5 @@ class KeyGenerationRequest(JsonObject):
 
 
 def write_message(message: JsonObject) -> bytes:
+    """Serialize a protocol message as canonical JSON."""
     return canonical_json(message.to_json())

@@ -20,6 +20,7 @@ class StoredShares:
         self._record_file, self._agreement_file = home / "key-shares.json", home / "key-shares.agreed"
 
     def find_key(self) -> ThresholdKey | None:
+        """Return the stored record of the threshold key, or None if there is no stored record."""
         return (
             read_shared_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
             if self._record_file.exists()
@@ -27,9 +28,11 @@ class StoredShares:
         )
 
     def keep(self, record: ThresholdKey) -> None:
+        """Store the record of a threshold key, replacing any previous record."""
         replace_file(str(self._record_file), write_message(record))
 
     def forget(self) -> None:
+        """Delete the stored record of the threshold key."""
         remove_file(str(self._record_file))
 
     def has_agreed(self, policy: Policy, old: ThresholdKey) -> bool:
