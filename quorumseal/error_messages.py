@@ -76,8 +76,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Attach less data."),
 
     # Requests.
-    ("request.no_rule", "The policy has no {action} rule for {product}",
-     "Check the product name. A policy administrator can add a product or rule. To see the rules, run:",
+    ("request.no_rule", "Cannot make the request because the policy has no {action} rule for {product}",
+     'Check the product name. If the product is new, ask a policy administrator to add it with "quorumseal '
+     'policy edit". To see the current products and rules, run:',
      "policy show"),
     ("request.no_rule", "The policy has no rule for this kind of request for {product}", *_POLICY),
     ("request.not_allowed", "{signer} cannot make a {action} request for {product} without the role {roles}",

@@ -147,7 +147,7 @@ class RequestEvents:
             to=everybody(self._state)
             if request.action is Action.BREAK_GLASS
             else frozenset({request.requester}),
-            subject=line.partition(": ")[0],
+            subject=line.removesuffix(".").partition(" because ")[0],
             paragraphs=(f"{line} {self._requester()} had asked for it.",),
             command=f"quorumseal show {self._case.release}",
         )

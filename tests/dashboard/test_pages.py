@@ -36,7 +36,7 @@ from tests.harness.org_with_findings import OrgWithFindings
         ("/releases/widget/2.4", "Was shown A new script runs at installation , 1 of 412 tests failed"),
         ("/releases/widget/2.4", "carol or dan , to review and approve it: quorumseal approve widget@2.4"),
         ("/releases/widget/2.5", "Nobody has looked yet"),
-        ("/releases/widget/2.3", "counts only until 13 Feb 2024"),
+        ("/releases/widget/2.3", "valid only until 13 Feb 2024"),
         ("/releases/widget/2.3", "Ratification 1 of 2"),
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
         ("/releases/widget/2.2", "Security 0 of 1 Nobody approved"),
@@ -71,12 +71,12 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
     expected = {
         "/releases": ("This is a demo", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
         "/releases/widget/1.0": (
-            "has lapsed",
+            "its break-glass approval expired",
             "quorumseal request widget@1.0",
             "quorumseal report widget@1.0",
         ),
         "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 is waiting"),
-        "/releases/widget/1.2": ("waits for a witness", "quorumseal wait widget@1.2"),
+        "/releases/widget/1.2": ("as soon as a witness cosigns", "quorumseal wait widget@1.2"),
         "/audit?month=2024-01": ("not ratified; no report yet",),
         "/audit": ("carol had rejected it", "Waivers and lifts 2", "bob asked to block keys of dan"),
         "/people": ("blocked",),

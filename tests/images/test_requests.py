@@ -31,7 +31,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     names = [subject.name for subject in people.cases()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "approve widget@1.0 --yes").text
-    for part in ("to release 1 image", address, "widget, linux/arm64", "User: 1000"):
+    for part in ("a release of 1 image", address, "widget, linux/arm64", "User: 1000"):
         assert part in shown
     people.run("carol", "approve widget@1.0 --yes")
     people.org.look()

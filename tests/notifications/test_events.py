@@ -107,7 +107,7 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
 def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
     org = NotificationHarness()
     org.reject(org.ask(action="break-glass"), "dan")
-    assert org.told() == {"The break-glass of widget 1.0 was rejected by dan": EVERYBODY}
+    assert org.told() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
     org.declare(Report, "alice", request=org.release("2.0", "break-glass").digest, text=org.attach("x"))
     org.release("2.0")
     assert org.told(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
@@ -232,7 +232,7 @@ def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not
     org.release(action="revoke")
     org.told()
     said = " ".join(org.message("bob").notification.paragraphs)
-    assert ("status.json" in said, "Take widget@1.0.signatures off" in said) == (True, True)
+    assert ("status.json" in said, "Remove widget@1.0.signatures from" in said) == (True, True)
 
 
 def test_nobody_is_asked_to_decide_for_everyone() -> None:

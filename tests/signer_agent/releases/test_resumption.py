@@ -79,7 +79,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
     approved.org.change()
     for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
         answer = approved.run("rita", command, ends=exit_code)
-        assert "was interrupted by a policy change" in answer.text
+        assert "interrupted by a policy change" in answer.text
         assert answer.out.endswith("quorumseal request --reapprove\n")
     assert "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", ends=0).text
     assert "To resume the request, ask rita to run" in approved.run("alice", "show widget@1.0").text
