@@ -77,8 +77,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
 
     # Requests.
     ("request.no_rule", "Cannot make the request because the policy has no {action} rule for {product}",
-     'Check the product name. If the product is new, ask a policy administrator to add it with "quorumseal '
-     'policy edit". To see the current products and rules, run:',
+     ('Check the product name. If the product is new, ask a policy administrator to add it with "quorumseal '
+     'policy edit". To see the current products and rules, run:'),
      "policy show"),
     ("request.no_rule", "The policy has no rule for this kind of request for {product}", *_POLICY),
     ("request.not_allowed", "{signer} cannot make a {action} request for {product} without the role {roles}",

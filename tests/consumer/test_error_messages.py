@@ -50,5 +50,5 @@ def test_a_code_without_words_is_still_a_error() -> None:
 def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
     error = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
     assert (
-        explain(error).reason == "'a. Run this', b, c, d, e and 2 more of ⟨U+001B⟩{kind} must be there, too"
+        explain(error).reason == "'a. Run this', b, c, d, e, and 2 more of ⟨U+001B⟩{kind} must be there, too"
     )
