@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.governance.eligible_approvers import indispensable
+from quorumseal.governance.eligible_approvers import indispensable_approvers
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
@@ -74,7 +74,7 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
         base,
         action=Action.RELEASE,
         # A person whose approval is always required could otherwise never request a release.
-        requester_counts=bool(indispensable(base, signers)),
+        requester_counts=bool(indispensable_approvers(base, signers)),
         veto=frozenset(requirement.role for requirement in quorum),
     )
     is_large = len(people) >= MIN_PEOPLE_IN_LARGE_TEAM

@@ -43,10 +43,12 @@ def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[
     """Return the people whose requests could never pass, because their own approval would be needed."""
     listed = list(signers)
     requesters = [] if rule.requester_counts else requesters_of(rule, listed)
-    return [name for name in indispensable(rule, listed) if name in requesters] if requesters else []
+    return (
+        [name for name in indispensable_approvers(rule, listed) if name in requesters] if requesters else []
+    )
 
 
-def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the signers without whom a rule's quorum cannot be reached.
 
     Such signers appear in every assignment of signers to roles, so examining one assignment is sufficient.

@@ -83,7 +83,7 @@ def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
         raise invalid("passkey_users_hold_key", count=count, minimum=count + 1)
 
 
-def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[PolicyNotice]:
+def find_holder_warnings(earlier: Sequence[Policy], policy: Policy) -> Iterator[PolicyNotice]:
     """Yield warnings about the key share holders of a proposed policy, if they or their agents change.
 
     ``earlier`` contains all adopted policies in order, ending with the current policy.

@@ -11,7 +11,7 @@ from typing import Final
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
 from quorumseal.governance.eligible_approvers import (
     can_reach_quorum,
-    indispensable,
+    indispensable_approvers,
     requesters_needed_to_approve,
     rules_for,
 )
@@ -68,7 +68,7 @@ def _rule_warnings(policy: Policy) -> Iterator[PolicyNotice]:
             yield notice("too_few_keys", rule=rule)
         elif names := requesters_needed_to_approve(rule, with_keys):
             yield notice("requester_needed", names=names, rule=rule)
-        elif rule.action is Action.RELEASE and (names := indispensable(rule, with_keys)):
+        elif rule.action is Action.RELEASE and (names := indispensable_approvers(rule, with_keys)):
             yield notice("indispensable_approvers", names=names, products=rule.products)
     for rule in rules_for(Action.RELEASE, policy.rules):
         if products := {name for name in rule.products if policy.find_rule(Action.REVOKE, name) is None}:

@@ -4,7 +4,7 @@
 from itertools import combinations_with_replacement
 
 from quorumseal.frozen import replace
-from quorumseal.governance.eligible_approvers import can_reach_quorum, indispensable
+from quorumseal.governance.eligible_approvers import can_reach_quorum, indispensable_approvers
 from quorumseal.kernel.signers import Signer
 from tests.governance.harness import first_proposal
 from tests.harness.documents import need
@@ -23,4 +23,4 @@ def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> No
                 for signer in signers
                 if not can_reach_quorum(rule, [other for other in signers if other != signer])
             ]
-            assert indispensable(rule, signers) == needed, team
+            assert indispensable_approvers(rule, signers) == needed, team

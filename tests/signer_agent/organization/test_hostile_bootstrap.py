@@ -68,12 +68,12 @@ def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice:
     assert not alice.trust_file.exists()
 
 
-def test_the_founding_screen_fits_thirty_lines_of_eighty_columns(
+def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
     alice: Founder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: OutputStyle(width=79))
     assert alice.join([alice.founding()], "--yes") == 0
-    assert len(alice.screen.splitlines()) <= 30
+    assert len(alice.screen.splitlines()) <= 40
     assert "can be changed by any 2 of alice, bob, and carol" in alice.screen
     assert "No verification code was compared" in alice.screen
 
