@@ -41,7 +41,7 @@ from tests.harness.org_with_findings import OrgWithFindings
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
         ("/releases/widget/2.2", "Security 0 of 1 Nobody approved"),
         ("/people", "alice engineering root, witness SHA256:"),
-        ("/people", "alice and bob changed the policy 9 Feb Weaker"),
+        ("/people", "alice and bob changed the policy 9 Feb Needs attention"),
         ("/audit", "4 things to explain"),
         ("/audit", "It also lists extended deadlines"),
         ("/audit", "widget 2.0 · alice and carol approved the release despite 1 warning 5 Feb 1 of 412"),

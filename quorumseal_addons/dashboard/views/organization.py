@@ -78,7 +78,7 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
             at=new.entry.at,
             mark=Severity.WARNING if is_new_log or any(change.weakens for change in found) else Severity.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple(change_text(change) for change in found),
+            details=tuple("Needs attention: " * change.weakens + change_text(change) for change in found),
         )
 
 

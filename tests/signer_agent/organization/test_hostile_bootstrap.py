@@ -74,7 +74,7 @@ def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
     monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: OutputStyle(width=79))
     assert alice.join([alice.founding()], "--yes") == 0
     assert len(alice.screen.splitlines()) <= 40
-    assert "can be changed by any 2 of alice, bob, and carol" in alice.screen
+    assert "can be changed by any 2 of alice, bob, and carol" in " ".join(alice.screen.split())
     assert "No verification code was compared" in alice.screen
 
 
