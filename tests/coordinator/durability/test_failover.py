@@ -405,7 +405,7 @@ def test_a_standby_takes_over_and_releases_behind_a_transaction_pooler(
 
 
 def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_url: str) -> None:
-    """A switchover ends all sessions.  Behind a pooler, the driver can report that as an internal error."""
+    """A switchover ends all sessions. Behind a pooler, the driver can report that as an internal error."""
     with behind_pooler(postgresql_url, "session") as pooled, running_writers(pooled, 2) as (writer, standby):
         with psycopg.connect(postgresql_url, autocommit=True) as admin:
             admin.execute(
