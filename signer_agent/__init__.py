@@ -1,2 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agent holds a signer's key, reads the whole log, and signs only what it has shown."""
+"""The agent, which is the client program that each signer runs on their own computer.
+
+The agent holds the signer's keys and keeps a verified copy of the whole transparency log, called the replica.
+It shows a person what they are about to sign, and it signs only what it has shown. The agent does not trust
+the coordinator, so the status of a release always comes from the replica.
+
+Commands start by opening an ``Agent`` (see ``agent``). That object combines the agent home directory
+(``home``), the replica (``replica``), and a connection to the coordinator. On an air-gapped computer,
+``offline_transport`` replaces the connection with transfer files, and a connected agent exports and submits
+those files with ``offline_transfer``. Add-ons use the agent through ``addon_host``.
+
+The commands are grouped by task. ``requests`` creates and manages requests, ``decisions`` approves and
+rejects them, ``releases`` shows and downloads the results, and ``organization`` manages members, keys, and
+the policy. ``review`` examines a request before it is approved, ``signing`` signs and sends statements, and
+``service`` keeps the agent running in the background.
+"""

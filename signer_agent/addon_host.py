@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agent as add-ons see it: ``quorumseal.addon_api.host`` says what it offers."""
+"""Gives add-ons access to the agent by implementing the interfaces in ``quorumseal.addon_api.host``."""
 
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -23,18 +23,22 @@ add_host_options = add_agent_options
 
 
 class AgentAddOnHost:
-    """Each thread gets an agent of its own, as each process does; they share only the home."""
+    """Implements ``AgentHost``, whose docstrings describe the methods of this class.
 
-    def __init__(self, open_one: Callable[[], Agent]) -> None:
-        self._open_one = open_one
+    An ``Agent`` is not thread-safe, so the host opens a separate agent for each thread. Like separate
+    processes, the threads share only the agent home directory.
+    """
+
+    def __init__(self, agent_factory: Callable[[], Agent]) -> None:
+        self._agent_factory = agent_factory
         self._agents: dict[threading.Thread, Agent] = {}
-        self._troubles: dict[tuple[str, str], UserFacingError | None] = {}
+        self._last_errors: dict[tuple[str, str], UserFacingError | None] = {}
 
     @property
     def _agent(self) -> Agent:
         thread = threading.current_thread()
         if thread not in self._agents:
-            self._agents[thread] = self._open_one()
+            self._agents[thread] = self._agent_factory()
         return self._agents[thread]
 
     @property
@@ -58,7 +62,11 @@ class AgentAddOnHost:
         return self._agent.agent_key
 
     def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        """After a failure the agent is opened anew: ``join`` may have written another address."""
+        """Send a message to the coordinator's part of an add-on, and return the response.
+
+        If the RPC fails and the settings have changed, the next call opens a new agent, because
+        ``quorumseal join`` may have saved a new address for the coordinator.
+        """
         agent = self._agent
         try:
             return agent.link.call_add_on(add_on, message, wait_seconds=wait_seconds)
@@ -77,10 +85,10 @@ class AgentAddOnHost:
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._agent.send(envelope, attachments)
 
-    def report(self, add_on: str, about: str, trouble: UserFacingError | None) -> bool:
-        before = self._troubles.get((add_on, about))
-        self._troubles[add_on, about] = trouble
-        return str(before) != str(trouble)
+    def report(self, add_on: str, about: str, error: UserFacingError | None) -> bool:
+        before = self._last_errors.get((add_on, about))
+        self._last_errors[add_on, about] = error
+        return str(before) != str(error)
 
     def entries(self, position: int) -> Iterator[bytes]:
         replica = self._agent.replica
@@ -91,7 +99,7 @@ class AgentAddOnHost:
         return self._agent.copy()
 
     def close(self) -> None:
-        """Close the agents of this thread, and of those that have ended."""
+        """Close the agents that belong to the current thread or to threads that have exited."""
         for thread, agent in list(self._agents.items()):
             if thread is threading.current_thread() or not thread.is_alive():
                 agent.close()
@@ -99,6 +107,10 @@ class AgentAddOnHost:
 
 @contextmanager
 def open_host(options: AgentOptions) -> Iterator[AgentHost]:
-    """An audit reads everything, and must not take for missing what it had no time to fetch."""
+    """Open an add-on host for one command, without an overall time limit for the coordinator.
+
+    An audit reads the whole log. With a time limit, it could mistake data that it had no time to download
+    for data that is missing.
+    """
     with closing(AgentAddOnHost(partial(open_agent, options, waits_seconds=inf))) as host:
         yield host

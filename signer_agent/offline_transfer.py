@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a connected agent does with transfers: it writes a copy of the log, and delivers what comes back."""
+"""The online half of air-gapped signing: exports the log, and submits what was signed offline.
+
+These functions run on an agent that is connected to the coordinator. The air-gapped agent reads and writes
+the same transfer files through ``offline_transport``.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -24,32 +28,39 @@ from quorumseal.wire.transfer_files import (
     write_transfer_file,
 )
 from signer_agent.agent import Agent
-from signer_agent.replica.attachments import kept_digests
-from signer_agent.replica.errors import withheld
+from signer_agent.replica.attachments import stored_digests
+from signer_agent.replica.errors import withheld_error
 from signer_agent.replica.outbox import describe_statement
 from signer_agent.replica.replica import Replica
 
 
 class SubmissionResult(Frozen):
-    """What became of one item."""
+    """The result of submitting one item from a transfer file."""
 
     what: str
-    """Safe to show, such as ``alice's approval of widget 1.0``."""
+    """A description of the item that is safe to display, such as ``alice's approval of widget 1.0``."""
     policy: str | None = None
-    """The digest of a proposal's."""
+    """The digest of the proposed policy, if the item is a policy proposal."""
     statement: Statement | None = None
     error: QuorumsealError | None = None
-    """None if a statement stands in the log, or if the coordinator took anything else."""
+    """None on success. A statement must appear in the log, but other items only need to be accepted."""
 
 
-def _is_founding(agent: Agent) -> bool:
-    """Whether there is no log yet.  An air-gapped founder's keys and signature travel before there is one."""
+def _is_initial_setup(agent: Agent) -> bool:
+    """Return whether the organization has no log yet.
+
+    An air-gapped initial signer has to transfer their keys and signature before the log exists.
+    """
     return agent.home.read_trust() is None and agent.read_unconfirmed() is None
 
 
 def write_copy(agent: Agent, path: str) -> None:
-    """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
-    state = None if _is_founding(agent) else agent.sync_if_possible()
+    """Write a log export, which is used by air-gapped signers, by auditors, and to restore a coordinator.
+
+    If the replica cannot be updated, this function exports its current contents, and the agent records the
+    error as described in ``Agent.sync_if_possible``.
+    """
+    state = None if _is_initial_setup(agent) else agent.sync_if_possible()
     for ceremony_state in state.open_ceremonies.values() if state else ():
         for statement in (
             ceremony_state.request,
@@ -57,18 +68,21 @@ def write_copy(agent: Agent, path: str) -> None:
         ):
             agent.attachments(attachments_of(statement))
     if state is not None and agent.stale is None:
-        agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
+        agent.attachments(set(_text_attachment_digests(agent.replica)) - stored_digests(agent.replica.file))
     pending = agent.pending_if_possible()
     enrollments = (SignedItem(envelope=envelope, is_enrollment=True) for envelope in pending.enrollments)
     write_transfer_file(path, chain(agent.copy() if state else (), pending.proposals, enrollments))
 
 
-def _named_texts(replica: Replica) -> Iterator[str]:
-    """Yield the digests of all findings and texts.  Evidence is large, and no audit's answer rests on it."""
+def _text_attachment_digests(replica: Replica) -> Iterator[str]:
+    """Yield the digests of all findings and text attachments that the log refers to.
+
+    Evidence files are omitted, because they are large and no audit query depends on them.
+    """
     for log in replica.logs():
         for entry in map(read_entry, replica.entries(log, 0, log.size)):
             if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
-                with suppress(QuorumsealError):  # a note may hold anything
+                with suppress(QuorumsealError):  # A note entry does not have to contain a valid statement.
                     statement = read_statement(read_body(entry, Envelope).payload)
                     if isinstance(statement, Request):
                         yield from filter(None, [require_readable(request_notes(statement)).reason])
@@ -77,20 +91,20 @@ def _named_texts(replica: Replica) -> Iterator[str]:
 
 
 def deliver_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
-    """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
-    sync = agent.read_unconfirmed if _is_founding(agent) else agent.sync
+    """Submit the items that an air-gapped signer wrote with ``--out``. This function is idempotent."""
+    sync = agent.read_unconfirmed if _is_initial_setup(agent) else agent.sync
     sync()
     for _ in _read_deliverable(path):
-        pass  # nothing of a damaged file is sent: its end may have been a rejection
+        pass  # Validate the whole file before sending anything, because a damaged part could be a rejection.
     sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
     sync()
-    return [_judge(agent, item, error) for item, error in sent]
+    return [_result_of(agent, item, error) for item, error in sent]
 
 
 def _read_deliverable(
     path: str,
 ) -> Iterator[tuple[SignedItem | CosignedCheckpoint | Proposal, list[Attachment]]]:
-    """Yield each item with the attachments that stand before it."""
+    """Yield each item to submit, together with the attachments that precede it in the transfer file."""
     attachments: list[Attachment] = []
     for item in read_transfer_file(path):
         if isinstance(item, Attachment):
@@ -99,8 +113,8 @@ def _read_deliverable(
             yield item, attachments
             attachments = []
         else:
-            reason = f"{shell_quote(path)} is a copy of the log, and nothing to send"
-            raise UserFacingError("usage.arguments", reason, "Name the file that --out has written.")
+            reason = f"{shell_quote(path)} is a log export, which cannot be submitted"
+            raise UserFacingError("usage.arguments", reason, "Specify the file that was written with --out.")
 
 
 def _send(
@@ -123,7 +137,7 @@ def _send(
     return None
 
 
-def _judge(
+def _result_of(
     agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, error: QuorumsealError | None
 ) -> SubmissionResult:
     if isinstance(item, CosignedCheckpoint):
@@ -139,4 +153,4 @@ def _judge(
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
     if is_logged(item.envelope, agent.history):
         return SubmissionResult(what=what, statement=statement)
-    return SubmissionResult(what=what, statement=statement, error=error or withheld())
+    return SubmissionResult(what=what, statement=statement, error=error or withheld_error())

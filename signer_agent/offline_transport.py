@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The link of an air-gapped agent: it reads the transfer file of ``--from``, and adds to that of ``--out``."""
+"""Replaces the network connection with transfer files, for an agent on an air-gapped computer."""
 
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -22,13 +22,17 @@ from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRe
 
 
 class OfflineTransport:
-    """A transfer file is believed no more than a coordinator."""
+    """A ``Transport`` that reads from the ``--from`` file and appends to the ``--out`` file.
+
+    The contents of a transfer file are untrusted. The agent verifies them in the same way as responses from
+    the coordinator. See ``Transport`` for a description of the methods.
+    """
 
     def __init__(self, source: str | None, out: str | None) -> None:
         self.source, self.out = source, out
         self._pages: Iterator[LogPage] = iter(())
         self._expected: tuple[str, int] | None = None
-        """What a reader asks for who goes on after the last page."""
+        """The origin and start index of the next sequential read, which needs no rescan of the file."""
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         if wait_seconds:
@@ -43,7 +47,7 @@ class OfflineTransport:
         pages, tree = (item for item in self._read() if isinstance(item, LogPage)), Frontier()
         for page in pages if origin is not None else ():
             if page.origin != origin:
-                if page.is_last:  # it does not have that log
+                if page.is_last:  # The file does not contain the requested log.
                     yield replace(page, start=page.start + len(page.entries), entries=())
                 continue
             known = page.entries[: max(start - tree.size, 0)]
@@ -60,15 +64,15 @@ class OfflineTransport:
     def get_pending(self) -> PendingPolicyChanges:
         items = [item for item in self._read() if isinstance(item, Proposal | SignedItem)]
         return PendingPolicyChanges(
-            proposals=tuple(each for each in items if isinstance(each, Proposal)),
+            proposals=tuple(item for item in items if isinstance(item, Proposal)),
             enrollments=tuple(
-                each.envelope for each in items if isinstance(each, SignedItem) and each.is_enrollment
+                item.envelope for item in items if isinstance(item, SignedItem) and item.is_enrollment
             ),
             invited=(),
         )
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        raise _needs_network("Fetching the status file" if request is None else "Fetching a bundle")
+        raise _needs_network("Downloading the status file" if request is None else "Downloading a bundle")
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._add(*attachments, SignedItem(envelope=envelope))
@@ -88,16 +92,20 @@ class OfflineTransport:
     def close(self) -> None:
         self._pages, self._expected = iter(()), None
 
-    def read_out(self) -> tuple[str, list[Item]]:
-        """Return the file of ``--out`` and what it has; refuse one that must not be replaced."""
+    def read_output_file(self) -> tuple[str, list[Item]]:
+        """Return the path of the ``--out`` file and the items that the file already contains.
+
+        Raises:
+            UserFacingError: ``--out`` is missing, or it names a log export, which must not be overwritten.
+        """
         if self.out is None:
-            reason = "Nothing was signed: with --from, nothing reaches the coordinator"
-            raise UserFacingError("usage.arguments", reason, "Run it again with --out signed.transfer")
+            reason = "Nothing was signed, because --from requires an output file for the signature"
+            raise UserFacingError("usage.arguments", reason, "Add --out signed.transfer to the command.")
         items: list[Item] = []
         for item in read_transfer_file(self.out) if os.path.lexists(self.out) else ():
             if isinstance(item, LogPage):
-                reason = f"{shell_quote(self.out)} is a copy of the log"
-                raise UserFacingError("usage.arguments", reason, "Name another file with --out.")
+                reason = f"Cannot write to {shell_quote(self.out)} because it is a log export"
+                raise UserFacingError("usage.arguments", reason, "Specify a different file with --out.")
             items.append(item)
         return self.out, items
 
@@ -105,12 +113,11 @@ class OfflineTransport:
         return iter(()) if self.source is None else read_transfer_file(self.source)
 
     def _add(self, *items: Item) -> None:
-        path, had = self.read_out()
-        if items[-1] not in had:
-            write_transfer_file(path, [*had, *items])
+        path, existing = self.read_output_file()
+        if items[-1] not in existing:
+            write_transfer_file(path, [*existing, *items])
 
 
-def _needs_network(doing: str) -> UserFacingError:
-    return UserFacingError(
-        "usage.arguments", f"{doing} needs the coordinator", "Run it on a connected machine."
-    )
+def _needs_network(operation: str) -> UserFacingError:
+    reason = f"{operation} requires a connection to the coordinator"
+    return UserFacingError("usage.arguments", reason, "Use a connected computer, without --from or --out.")

@@ -1,7 +1,61 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An agent's one store: the log, what it has signed, and attachments.
+"""The agent's local, verified copy of the transparency log, and the other data that is stored with it.
 
-``database`` is the file.  ``replica`` is the log in it.  Pages from the coordinator wait in a ``spool``, and
-``intake`` keeps those that hold, or the proof of a fork.  ``journal`` has what was signed and has not yet
-arrived, ``attachments`` what statements name, and ``witness`` cosigns.  ``troubles`` says what went wrong.
+Theory of operation
+===================
+
+An agent does not trust the coordinator. A malicious coordinator could lie about a release's status, show
+different histories to different signers, or discard a rejection. Each agent therefore downloads the whole
+log, verifies every entry with the same rules that the coordinator uses (``quorumseal.rules``), and computes
+the current state itself. The local copy of the log is called the replica. Commands read from the replica,
+and a replica can also be exported to restore a coordinator that has lost data.
+
+Storage
+-------
+
+The replica is one SQLite file in the agent home directory. ``database`` manages the connection, the schema,
+and transactions. ``replica`` stores the entries, the signed checkpoints that cover them, and a snapshot of
+the state after the last entry, so that a command does not have to replay the log when it starts. A checkpoint
+is the coordinator's signed statement of the log's size and Merkle root hash. ``attachments`` caches the files
+that statements refer to by digest, such as findings and reasons.
+
+Several processes can use the file at once, typically ``quorumseal agent run`` and an interactive command. A
+``Replica`` object ignores entries that other processes add until it is refreshed, so its history always
+matches its state.
+
+Synchronization
+---------------
+
+An update has two phases. First, ``download_buffer`` downloads the new entries into a temporary file, with
+limits on size and time. No lock is held during this phase, so a slow coordinator cannot block the other
+processes. Second, ``sync`` opens a write transaction, applies the rules to each new entry, and checks that
+the result matches a checkpoint that was signed with the log's key. It also checks that the log contains the
+root of trust that the user confirmed when joining. If any check fails, the transaction is rolled back, and
+none of the new entries are stored.
+
+The coordinator's log can disagree with the replica in two ways. If it is only shorter, the coordinator has
+lost entries or was rolled back, and the agent reports ``log.behind``. If the coordinator has signed a
+checkpoint that contradicts the replica, it has created two histories, which is called a split view. The agent
+then stores both checkpoints as proof, reports ``log.fork``, and refuses to send statements or cosign until
+the policy administrators start a new log. The replica keeps the old logs too. Each log is identified by a
+name, called its origin. An entry's *index* is counted within its own log, and its *position* is counted
+across all logs.
+
+Witnessing
+----------
+
+One replica detects only contradictions with what it has seen itself. To protect other people, the policy can
+list agents as witnesses. ``witness`` cosigns a checkpoint only after the replica has verified and stored it,
+and only if it extends the last checkpoint that the agent cosigned. A bundle needs the cosignatures that the
+policy requires, so the coordinator cannot publish from a second history unless enough witnesses cosign it.
+
+Sending
+-------
+
+The coordinator's acknowledgment does not prove that a statement was logged. ``outbox`` therefore saves each
+signed statement before it is sent, and resends it on later updates until it appears in the replica or can no
+longer have an effect. If a rejection is missing from the log, the agent warns the signer. Unlike the log, the
+outbox cannot be downloaded again if the file is lost.
+
+``errors`` contains the messages for these failures.
 """

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the coordinator sent, before it is checked.  It waits here, so that no lock waits for the network."""
+"""Downloads unverified log entries into a temporary file, so that no database lock waits for the network.
+
+The size and speed limits prevent a malicious coordinator from filling the disk or stalling the agent with
+an endless response.
+"""
 
 import shutil
 import time
@@ -15,22 +19,22 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
 from quorumseal.wire.transport import LogPage, Transport
 from signer_agent.home.home import AgentHome
-from signer_agent.replica.errors import too_long, unproved
+from signer_agent.replica.errors import timeout_error, unverifiable_response_error
 
-MAX_SPOOLED_BYTES: Final = 1 << 30
-"""Some 100,000 releases."""
-MAX_SPOOLED_ENTRIES: Final = 2_000_000
+MAX_BUFFERED_BYTES: Final = 1 << 30
+"""The maximum size of one download, which is enough for about 100,000 releases."""
+MAX_BUFFERED_ENTRIES: Final = 2_000_000
 MAX_LOGS: Final = 100
 MIN_BYTES_PER_SECOND: Final = 100_000
 MAX_SLOW_SECONDS: Final = 60.0
-"""How far the coordinator may fall behind that speed."""
+"""How far a download may fall behind ``MIN_BYTES_PER_SECOND`` before the agent gives up."""
 _MAX_BYTES_IN_MEMORY: Final = 1 << 20
 _MIN_FREE_BYTES: Final = 64 << 20
 _LENGTH_BYTES: Final = 4
 
 
 class LogSegment(Frozen):
-    """The pages of one log; unverified."""
+    """An unverified range of entries from one log, with the checkpoint that is claimed to cover them."""
 
     origin: str
     start: int
@@ -38,49 +42,55 @@ class LogSegment(Frozen):
     frontier: tuple[bytes, ...]
     checkpoint: bytes
     offset: int
-    """Where the spool has its first entry."""
+    """The byte offset of the segment's first entry in the temporary file."""
 
 
 class DownloadBuffer:
-    """Stretches of consecutive logs."""
+    """A temporary file of downloaded entries, divided into one segment for each consecutive log."""
 
     def __init__(self, file: IO[bytes], home: AgentHome, time_budget: CoordinatorTimeBudget) -> None:
-        self.stretches: list[LogSegment] = []
+        self.segments: list[LogSegment] = []
         self.count = 0
-        """Of all their entries."""
-        self._file, self._home, self._allowance = file, home, time_budget
+        """The total number of entries in all segments."""
+        self._file, self._home, self._time_budget = file, home, time_budget
 
     def fill(self, transport: Transport, origin: str | None, start: int, wait_seconds: float) -> None:
+        """Download all entries from index ``start`` of the log ``origin``, followed by any later logs.
+
+        If ``origin`` is None, the download starts with the first log. The coordinator may wait up to
+        ``wait_seconds`` for a new entry before it responds.
+        """
         page = transport.read_log(origin, start, wait_seconds=wait_seconds)
-        began, first, offset = time.monotonic(), page, 0
-        show = megabyte_meter("Fetching the log")
+        started_at, first, offset = time.monotonic(), page, 0
+        show_progress = megabyte_meter("Fetching the log")
         try:
             while page.origin:
                 self._write(page)
                 end = page.start + len(page.entries)
                 if page.checkpoint:
-                    self._end_stretch(first, end, page.checkpoint, offset)
+                    self._end_segment(first, end, page.checkpoint, offset)
                 elif page.is_last or not page.entries:
-                    raise unproved("sent its log without a checkpoint")
+                    raise unverifiable_response_error("sent its log without a checkpoint")
                 if page.is_last:
                     return
-                self._check_limits(time.monotonic() - began)
-                show(self._file.tell(), MAX_SPOOLED_BYTES)
+                self._check_limits(time.monotonic() - started_at)
+                show_progress(self._file.tell(), MAX_BUFFERED_BYTES)
                 before, page = page, transport.read_log(page.origin, end)
                 if before.checkpoint:
                     first, offset = page, self._file.tell()
                 elif (page.origin, page.start) != (before.origin, end):
-                    raise unproved("sent pages that do not follow each other")
+                    raise unverifiable_response_error("sent log pages that are not consecutive")
         except QuorumsealError:
-            self._check_allowance()  # its end may have cut a call short
+            self._check_time_budget()  # If the RPC failed because time ran out, report that instead.
             raise
         finally:
-            show(MAX_SPOOLED_BYTES, MAX_SPOOLED_BYTES)
+            show_progress(MAX_BUFFERED_BYTES, MAX_BUFFERED_BYTES)
 
     def entries(self, segment: LogSegment) -> Iterator[bytes]:
+        """Yield a segment's unverified entries, raising an error if the time budget runs out."""
         self._file.seek(segment.offset)
         for _ in range(segment.start, segment.end):
-            self._check_allowance()  # entries may be quick to send, and slow to check
+            self._check_time_budget()  # An attacker can send entries that are small but slow to verify.
             yield self._file.read(int.from_bytes(self._file.read(_LENGTH_BYTES)))
 
     def _write(self, page: LogPage) -> None:
@@ -89,14 +99,12 @@ class DownloadBuffer:
             self._file.write(b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in page.entries))
             self._file.flush()
         except OSError:
-            raise self._no_room() from None
+            raise self._disk_full_error() from None
 
-    def _end_stretch(self, first: LogPage, end: int, checkpoint: bytes, offset: int) -> None:
-        if len(self.stretches) >= MAX_LOGS or any(
-            segment.origin == first.origin for segment in self.stretches
-        ):
-            raise unproved("sent logs without end")
-        self.stretches.append(
+    def _end_segment(self, first: LogPage, end: int, checkpoint: bytes, offset: int) -> None:
+        if len(self.segments) >= MAX_LOGS or any(segment.origin == first.origin for segment in self.segments):
+            raise unverifiable_response_error("sent too many logs or repeated a log")
+        self.segments.append(
             LogSegment(
                 origin=first.origin,
                 start=first.start,
@@ -107,29 +115,29 @@ class DownloadBuffer:
             )
         )
 
-    def _check_allowance(self) -> None:
-        if self._allowance.seconds_left <= 0:
-            raise too_long(self._home)
+    def _check_time_budget(self) -> None:
+        if self._time_budget.seconds_left <= 0:
+            raise timeout_error(self._home)
 
     def _check_limits(self, seconds: float) -> None:
-        self._check_allowance()
+        self._check_time_budget()
         size = self._file.tell()
-        if size > MAX_SPOOLED_BYTES or self.count > MAX_SPOOLED_ENTRIES:
-            raise unproved("sent more than any log has")
+        if size > MAX_BUFFERED_BYTES or self.count > MAX_BUFFERED_ENTRIES:
+            raise unverifiable_response_error("sent more log data than the download limit allows")
         if seconds > MAX_SLOW_SECONDS + size / MIN_BYTES_PER_SECOND:
-            next_step = "Try again on a faster line; if it stays so, tell its operator."
-            raise UserFacingError("coordinator.unreachable", "The coordinator sends too slowly", next_step)
-        # Entries stand twice while they are kept, and the journal must still have room.
+            next_step = "Try again on a faster connection. If the problem persists, notify the operator."
+            raise UserFacingError("coordinator.unreachable", "The log download is too slow", next_step)
+        # Storing the entries temporarily takes twice their size, and the outbox must still have space.
         if shutil.disk_usage(self._home.directory).free < 2 * size + _MIN_FREE_BYTES:
-            raise self._no_room()
+            raise self._disk_full_error()
 
-    def _no_room(self) -> UserFacingError:
-        reason = f"The log does not fit on the disk of {shell_quote(str(self._home.directory))}"
-        return UserFacingError("home.cannot_write", reason, "Make room there, and run the command again.")
+    def _disk_full_error(self) -> UserFacingError:
+        reason = f"There is not enough disk space for the log in {shell_quote(str(self._home.directory))}"
+        return UserFacingError("home.cannot_write", reason, "Free up space, and run the command again.")
 
 
 @contextmanager
-def open_spool(home: AgentHome, time_budget: CoordinatorTimeBudget) -> Iterator[DownloadBuffer]:
-    """Return a spool that leaves no file behind, even after a kill."""
+def open_download_buffer(home: AgentHome, time_budget: CoordinatorTimeBudget) -> Iterator[DownloadBuffer]:
+    """Open a download buffer that leaves no file behind, even if the process is killed."""
     with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(home.directory)) as file:
         yield DownloadBuffer(file, home, time_budget)

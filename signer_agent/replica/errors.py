@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What can be wrong between an agent and its log, and the way on."""
+"""Builds the user-facing errors for problems with the coordinator's log or the local replica."""
 
 from typing import Final
 
@@ -7,16 +7,17 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.home.home import AgentHome
 
-_PASSING: Final = ("coordinator.", "log.", "limit.", "caller.")
-_WRITE_COPY: Final = "fetch --log log.transfer"
+_TRANSIENT_PREFIXES: Final = ("coordinator.", "log.", "limit.", "caller.")
+_EXPORT_LOG: Final = "fetch --log log.transfer"
 
 
 def is_passing(error: QuorumsealError) -> bool:
-    """Whether the fault lies with the coordinator or its log, and not with what was sent to it."""
-    return error.code.startswith(_PASSING) and error.code != "coordinator.refused"
+    """Return whether the coordinator or its log caused the error, so that resending could still succeed."""
+    return error.code.startswith(_TRANSIENT_PREFIXES) and error.code != "coordinator.refused"
 
 
 def explain(error: QuorumsealError, option: str = "") -> UserFacingError:
+    """Convert an error to a ``UserFacingError``, appending ``option`` to any command that it suggests."""
     if isinstance(error, UserFacingError):
         return error
     from quorumseal.error_messages import explain_to_member
@@ -24,76 +25,82 @@ def explain(error: QuorumsealError, option: str = "") -> UserFacingError:
     return explain_to_member(error, option)
 
 
-def withheld() -> UserFacingError:
-    reason = "The coordinator said that it took it, but its log does not have it"
-    return UserFacingError("log.withheld", reason, "Tell its operator and your auditor.")
+def withheld_error() -> UserFacingError:
+    """Return the error for a statement that the coordinator acknowledged but did not log."""
+    reason = "The coordinator reported that it accepted the statement, but the statement is not in the log"
+    return UserFacingError("log.withheld", reason, "Notify the operator and your auditor.")
 
 
-def too_long(home: AgentHome) -> UserFacingError:
-    """Only a checkpoint proves entries, and it comes last.  So nothing can be kept of half an answer."""
-    reason = "Reading the log takes too long: much is new, or the coordinator is slow"
+def timeout_error(home: AgentHome) -> UserFacingError:
+    """Return the error for a log download that exceeded the command's time budget.
+
+    A partial download cannot be stored, because the checkpoint that authenticates the entries arrives last.
+    """
+    reason = "Reading the log timed out, because there are many new entries or the coordinator is slow"
     command = home.command("agent run --once" if home.read_trust() else "join")
-    return UserFacingError(
-        "coordinator.unreachable", reason, "This takes the time that it needs:", command=command
-    )
+    next_step = "To download the log without this time limit:"
+    return UserFacingError("coordinator.unreachable", reason, next_step, command=command)
 
 
-def behind(home: AgentHome) -> UserFacingError:
-    reason = "The coordinator has lost entries of the log that this machine has"
-    next_step = "Its operator can restore them from your copy:"
-    return UserFacingError("log.behind", reason, next_step, command=home.command(_WRITE_COPY))
+def missing_entries_error(home: AgentHome) -> UserFacingError:
+    """Return the error for a coordinator whose log is shorter than the replica."""
+    reason = "The coordinator's log is missing entries that this computer has already verified"
+    next_step = "The operator can restore them from your copy of the log. To export it:"
+    return UserFacingError("log.behind", reason, next_step, command=home.command(_EXPORT_LOG))
 
 
 def split_view_error(home: AgentHome) -> UserFacingError:
-    reason = "The coordinator has signed two histories, so this agent signs nothing until there is a new log"
-    next_step = "Warn your colleagues, and give your auditor and the operator the proof:"
-    return UserFacingError("log.fork", reason, next_step, command=home.command(_WRITE_COPY))
+    """Return the error for a coordinator that has signed two contradictory checkpoints."""
+    reason = "The coordinator has signed two histories of the log (a split view), so this agent will not sign"
+    next_step = "Warn your colleagues; a new log is required. To export proof for the auditor and operator:"
+    return UserFacingError("log.fork", reason, next_step, command=home.command(_EXPORT_LOG))
 
 
-def unproved(what: str) -> UserFacingError:
-    reason = f"The coordinator {what}, so nothing of it was kept"
-    return UserFacingError(
-        "log.proof", reason, "Try again; if it stays so, tell its operator and your auditor."
-    )
+def unverifiable_response_error(problem: str) -> UserFacingError:
+    """Return the error for an unverifiable response. ``problem`` completes "The coordinator ..."."""
+    reason = f"The coordinator {problem}, so its response was discarded"
+    next_step = "Try again. If the problem persists, notify the operator and your auditor."
+    return UserFacingError("log.proof", reason, next_step)
 
 
-def broken_rule(error: QuorumsealError, home: AgentHome) -> UserFacingError:
-    """Explain why an entry was refused; a witness stops at it (W)."""
+def rule_violation_error(error: QuorumsealError, home: AgentHome) -> UserFacingError:
+    """Return the error for a log entry that violates a rule. A witness must stop at such an entry (W)."""
     if error.code == "format.unknown":
-        return UserFacingError(error.code, "The log has an entry of a newer kind", "Upgrade Quorumseal.")
+        return UserFacingError(error.code, "The log contains an unknown type of entry", "Upgrade Quorumseal.")
     if error.code == "log.outcomes":
-        reason = "The coordinator's new policy leaves out releases or revocations that this machine has seen"
+        reason = "The coordinator's new policy omits releases or revocations that this computer has seen"
     else:
-        reason = f"The coordinator's log breaks a rule ({error.code}), so nothing new was kept"
-    next_step = "Tell its operator and your auditor, and give them your copy:"
-    command = home.command(_WRITE_COPY)
+        reason = f"The coordinator's log violates a rule ({error.code}), so no new entries were stored"
+    next_step = "Notify the operator and your auditor. To export your copy of the log for them:"
+    command = home.command(_EXPORT_LOG)
     return UserFacingError("log.broken", reason, next_step, command=command, facts={"rule": error.code})
 
 
-def from_the_future() -> UserFacingError:
-    reason = (
-        "The log has an entry from the future: this machine's clock is slow, or the coordinator's is fast"
-    )
-    return UserFacingError("clock.behind", reason, "Check this clock. If it is right, tell the operator.")
+def future_entry_error() -> UserFacingError:
+    """Return the error for a log entry whose timestamp is too far ahead of the local clock."""
+    reason = "A log entry is dated in the future: this computer's clock is slow, or the coordinator's is fast"
+    next_step = "Check this computer's clock. If it is correct, notify the operator."
+    return UserFacingError("clock.behind", reason, next_step)
 
 
-def foreign_log(organisation: str) -> UserFacingError:
-    reason = f"That is not the log of the {organisation} that you have joined"
-    next_step = (
-        "Check the coordinator's address with its operator. Each organization needs a home of its own."
-    )
+def wrong_organization_error(organization: str) -> UserFacingError:
+    """Return the error for a coordinator that serves the log of a different organization."""
+    reason = f"The coordinator's log does not belong to the organization {organization} that you joined"
+    next_step = "Confirm the coordinator's address with the operator. Use one --home for each organization."
     return UserFacingError("root.not_pinned", reason, next_step)
 
 
-def foreign_replica(home: AgentHome) -> UserFacingError:
-    return _start_anew(home, "home.foreign", "is not of the organization that your trust.json names")
+def mismatched_replica_error(home: AgentHome) -> UserFacingError:
+    """Return the error for a replica that does not match the pinned root of trust."""
+    return _unusable_replica_error(home, "home.foreign", "does not belong to the organization in trust.json")
 
 
-def damaged(home: AgentHome) -> UserFacingError:
-    return _start_anew(home, "home.damaged", "is damaged")
+def corrupted_replica_error(home: AgentHome) -> UserFacingError:
+    """Return the error for a corrupted replica database."""
+    return _unusable_replica_error(home, "home.damaged", "is corrupted")
 
 
-def _start_anew(home: AgentHome, code: str, fault: str) -> UserFacingError:
+def _unusable_replica_error(home: AgentHome, code: str, fault: str) -> UserFacingError:
     file = shell_quote(str(home.replica_file))
-    next_step = "Move it away: the next command reads the log anew. Sign again what had not arrived."
+    next_step = "Sign any unsent statements again later. To make the next command download the log again:"
     return UserFacingError(code, f"{file} {fault}", next_step, command=f"mv {file} {file}.old")

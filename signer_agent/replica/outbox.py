@@ -1,18 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What this agent has signed, until it stands in its own ceremony in the replica, or cannot matter.
+"""Saves signed statements and resends them until they appear in the log or can no longer have an effect.
 
-The coordinator's acknowledgement counts for nothing.  Its error ends any statement but a rejection: that
-is sent for as long as its request is open, since silence about a no is what a hostile coordinator wants.
+The coordinator's acknowledgment is not trusted. A statement counts as delivered only when the replica shows
+that it was recorded for the request that it belongs to. If the coordinator refuses a statement, the outbox
+discards the statement, unless it is a rejection. A rejection is resent for as long as its request is open,
+because a malicious coordinator has a motive to suppress rejections.
 
-A coordinator could drop a rejection, let the request end, and then collect approvals for another request for
-the same files. A lost rejection therefore applies to every such request (see ``_applies_to``), and the
-journal keeps it until its signer decides on one of them. While none of them can be approved, the rejection is
-*dormant*, and no command mentions it.
+A coordinator could also drop a rejection, let the request end, and then collect approvals for another request
+for the same files. A rejection that never reached the log, called a *lost* rejection, therefore applies to
+every such request (see ``_applies_to``). The outbox keeps the rejection until its signer decides on one of
+those requests. While none of them can be approved, the rejection is *dormant*, and no command mentions it.
 """
 
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Final
+
+from quorumseal.rules.candidate import CeremonyState, cases_of, load_case
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
@@ -23,23 +27,22 @@ from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.state_machine import is_logged
 from quorumseal.rules.statements import read_statement
 from quorumseal.wire.transport import Transport
-from signer_agent.replica.attachments import find_attachments, keep_attachments
-from signer_agent.replica.errors import damaged, is_passing
+from signer_agent.replica.attachments import find_attachments, store_attachments
+from signer_agent.replica.errors import corrupted_replica_error, is_passing
 from signer_agent.replica.replica import Replica
 
-_MAX_ALARM_TIME: Final = timedelta(days=7)
-"""For so long, every command says that something was approved without a rejection of this agent."""
+_APPROVED_WARNING_PERIOD: Final = timedelta(days=7)
+"""How long every command warns that a request was approved although this agent's rejection was lost."""
 
 
 class OutboxItem(Frozen):
-    """A statement of the journal."""
+    """A signed statement that is waiting in the outbox."""
 
     envelope: Envelope
     statement: Statement
@@ -47,99 +50,109 @@ class OutboxItem(Frozen):
 
 
 class Outbox:
-    """It tells its owner by ``warn`` what did not go as they were told."""
+    """The statements that this agent has signed but has not yet seen in the log.
+
+    Args:
+        replica: The replica whose database stores the outbox.
+        warn: A callback that tells the signer when a statement is delayed, refused, or lost.
+    """
 
     def __init__(self, replica: Replica, warn: Callable[[str], None]) -> None:
-        self._replica, self._file, self._warn = replica, replica.file, warn
+        self._replica, self._database, self._warn = replica, replica.file, warn
 
-    def keep(self, envelope: Envelope, attachments: Sequence[Attachment]) -> OutboxItem:
-        kept = OutboxItem(envelope=envelope, statement=read_statement(envelope.payload))
-        row = kept.statement.digest, canonical_json(envelope.to_json())
-        with self._file.writing():
-            keep_attachments(self._file, attachments)
-            self._file.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
-        return kept
+    def add(self, envelope: Envelope, attachments: Sequence[Attachment]) -> OutboxItem:
+        """Save a statement and its attachments to disk. Call this method before sending the statement."""
+        item = OutboxItem(envelope=envelope, statement=read_statement(envelope.payload))
+        row = item.statement.digest, canonical_json(envelope.to_json())
+        with self._database.writing():
+            store_attachments(self._database, attachments)
+            self._database.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
+        return item
 
     def unarrived(self, *, with_dormant: bool = False) -> list[OutboxItem]:
-        """Return what is not in the log, the oldest first, and forget the rest."""
+        """Return the statements that are not in the log, oldest first, and remove all delivered ones."""
         found = []
         query = "SELECT envelope, is_dormant FROM journal WHERE ? OR NOT is_dormant ORDER BY rowid"
-        for data, is_dormant in self._file.run(query, with_dormant):
+        for data, is_dormant in self._database.run(query, with_dormant):
             try:
                 envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
                 statement = read_statement(envelope.payload)
             except QuorumsealError:
-                raise damaged(self._file.home) from None
-            kept = OutboxItem(envelope=envelope, statement=statement, is_dormant=bool(is_dormant))
+                raise corrupted_replica_error(self._database.home) from None
+            item = OutboxItem(envelope=envelope, statement=statement, is_dormant=bool(is_dormant))
             if is_logged(envelope, self._replica):
-                self._forget(kept)
+                self._forget(item)
             else:
-                found.append(kept)
+                found.append(item)
         return found
 
     def lost_rejections(self, request: Request) -> list[OutboxItem]:
-        """Return this agent's rejections that apply to a request, but that the log does not have."""
+        """Return this agent's rejections that apply to a request but are missing from the log."""
         return [
-            kept
-            for kept in self.unarrived(with_dormant=True)
-            if (rejected := _find_rejected(kept.statement, self._replica))
-            and _applies_to(request, rejected.request, kept.statement.signer)
+            item
+            for item in self.unarrived(with_dormant=True)
+            if (rejected := _find_rejected(item.statement, self._replica))
+            and _applies_to(request, rejected.request, item.statement.signer)
         ]
 
     def withdraw_rejections(self, request: Request) -> None:
-        """Forget lost rejections of other requests whose files the signer has now knowingly approved."""
-        for kept in self.lost_rejections(request):
-            ceremony_state = _find_rejected(kept.statement, self._replica)
+        """Discard lost rejections of other requests whose files the signer has now knowingly approved."""
+        for item in self.lost_rejections(request):
+            rejected = _find_rejected(item.statement, self._replica)
             if (
-                ceremony_state
-                and ceremony_state.request.digest != request.digest
-                and _has_all_files(request, ceremony_state.request)
+                rejected
+                and rejected.request.digest != request.digest
+                and _has_all_files(request, rejected.request)
             ):
-                self._forget(kept)
+                self._forget(item)
 
-    def send(self, kept: OutboxItem, transport: Transport) -> None:
-        attachments = find_attachments(self._file, attachments_of(kept.statement))
+    def send(self, item: OutboxItem, transport: Transport) -> None:
+        """Submit a statement. A permanent error discards the statement, unless it is a rejection."""
+        attachments = find_attachments(self._database, attachments_of(item.statement))
         try:
-            transport.submit(kept.envelope, list(attachments.values()))
+            transport.submit(item.envelope, list(attachments.values()))
         except QuorumsealError as error:
-            if not is_passing(error) and not isinstance(kept.statement, Rejection):
-                self._forget(kept)
+            if not is_passing(error) and not isinstance(item.statement, Rejection):
+                self._forget(item)
             raise
 
-    def send_again(self, state: LogState, transport: Transport, *, at: datetime) -> bool:
-        """Send what can still matter, and drop the rest; return whether the log may have grown."""
-        has_sent, on_their_way = False, set[str]()
-        # One statement that the coordinator cannot take holds back all later ones, so each no goes first.
+    def resend(self, state: LogState, transport: Transport, *, at: datetime) -> bool:
+        """Resend the statements that can still have an effect, and return whether any were sent."""
+        has_sent, in_flight = False, set[str]()
+        # A transient error stops the loop and delays all later statements, so send rejections first.
         unarrived = self.unarrived(with_dormant=True)
-        for kept in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
-            statement = kept.statement
-            follows_its_request = isinstance(statement, Decision) and statement.request in on_their_way
-            if not follows_its_request and not self._can_matter(kept, state, at):
-                self._drop(kept, at)
+        for item in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
+            statement = item.statement
+            follows_its_request = isinstance(statement, Decision) and statement.request in in_flight
+            if not follows_its_request and not self._is_still_relevant(item, state, at):
+                self._handle_obsolete(item, at)
                 continue
-            on_their_way.add(statement.digest)
+            in_flight.add(statement.digest)
             try:
-                self.send(kept, transport)
+                self.send(item, transport)
                 has_sent = True
             except QuorumsealError as error:
                 if is_passing(error):
                     break
-                self._warn(f"The coordinator refused your {self.describe(kept)} [{error.code}].")
+                self._warn(f"The coordinator refused your {self.describe(item)} [{error.code}].")
         return has_sent
 
-    def warn_of_unarrived(self, state: LogState) -> None:
-        for kept in self.unarrived():
-            if not isinstance(kept.statement, Rejection):
-                self._warn(f"Your {self.describe(kept)} is not in the log yet. It will be sent again.")
-            elif kept.statement.request in state.open_ceremonies:
-                self._warn(f"Your {self.describe(kept)} is NOT in the log. Tell your colleagues yourself.")
+    def warn_about_undelivered(self, state: LogState) -> None:
+        """Warn the signer about statements that are still missing from the log."""
+        for item in self.unarrived():
+            if not isinstance(item.statement, Rejection):
+                self._warn(f"Your {self.describe(item)} is not in the log yet. It will be sent again.")
+            elif item.statement.request in state.open_ceremonies:
+                self._warn(f"Your {self.describe(item)} is NOT in the log. Tell your colleagues directly.")
 
-    def describe(self, kept: OutboxItem) -> str:
-        return describe_statement(kept.statement, self._replica)
+    def describe(self, item: OutboxItem) -> str:
+        """Return a short description of a statement, such as ``approval of widget 1.0``."""
+        return describe_statement(item.statement, self._replica)
 
-    def _can_matter(self, kept: OutboxItem, state: LogState, at: datetime) -> bool:
-        statement, signed = kept.statement, state.policy.signers_of(kept.envelope)
-        # A no ends by no clock, and by no rule that the coordinator can bring about.
+    def _is_still_relevant(self, item: OutboxItem, state: LogState, at: datetime) -> bool:
+        statement, signed = item.statement, state.policy.signers_of(item.envelope)
+        # Do not apply the time limit or the admission rules to a rejection. Otherwise, the coordinator could
+        # get rid of the rejection by delaying it or by making it inadmissible.
         if isinstance(statement, Rejection):
             return statement.request in state.open_ceremonies
         if not signed or at - statement.signed_at > MAX_OPEN_TIME:
@@ -152,74 +165,72 @@ class Outbox:
             return False
         return True
 
-    def _drop(self, kept: OutboxItem, at: datetime) -> None:
-        if rejected := _find_rejected(kept.statement, self._replica):
-            self._follow_lost_rejection(kept, rejected, at)
+    def _handle_obsolete(self, item: OutboxItem, at: datetime) -> None:
+        if rejected := _find_rejected(item.statement, self._replica):
+            self._follow_lost_rejection(item, rejected, at)
         else:
-            self._warn(f"Your {self.describe(kept)} never reached the log, and can no longer count.")
-            self._forget(kept)
+            self._warn(f"Your {self.describe(item)} never reached the log, and it is too late to resend it.")
+            self._forget(item)
 
-    def _follow_lost_rejection(self, kept: OutboxItem, rejected: CeremonyState, at: datetime) -> None:
-        """Tell the signer what has become of the files since the request ended without the rejection."""
-        request, signer = rejected.request, kept.statement.signer
-        lost = f"Your {self.describe(kept)} never reached the log"
+    def _follow_lost_rejection(self, item: OutboxItem, rejected: CeremonyState, at: datetime) -> None:
+        """Warn the signer about the rejected files after their request has ended without the rejection.
+
+        Depending on what happened to the files, this method also discards the rejection or marks it dormant.
+        """
+        request, signer = rejected.request, item.statement.signer
+        lost = f"Your {self.describe(item)} never reached the log"
         of_version = cases_of(self._replica, request.product, request.version)
-        cases = [
-            ceremony_state
-            for ceremony_state in of_version
-            if _applies_to(ceremony_state.request, request, signer)
-            and (
-                ceremony_state.ending is None
-                or ceremony_state.chain[-1].position >= rejected.chain[0].position
-            )
+        ceremonies = [
+            candidate
+            for candidate in of_version
+            if _applies_to(candidate.request, request, signer)
+            and (candidate.ending is None or candidate.chain[-1].position >= rejected.chain[0].position)
         ]
-        unaware = [
-            ceremony_state
-            for ceremony_state in cases
-            if not _has_reconsidered(kept.statement, ceremony_state)
-        ]
-        # A cancellation warns nobody, so it cannot take the place of an objection.
-        has_objection = signer in cases[-1].objectors or (
-            signer in request.requesters and _has_reconsidered(kept.statement, cases[-1])
+        unaware = [candidate for candidate in ceremonies if not _has_reconsidered(item.statement, candidate)]
+        # A requester's cancellation does not warn later approvers, so it cannot replace another signer's
+        # rejection. It counts here only if the signer of the lost rejection is also a requester.
+        has_objection = signer in ceremonies[-1].objectors or (
+            signer in request.requesters and _has_reconsidered(item.statement, ceremonies[-1])
         )
-        commits = [
-            ceremony_state.chain[-1].entry.at for ceremony_state in unaware if ceremony_state.is_committed
-        ]
+        commits = [candidate.chain[-1].entry.at for candidate in unaware if candidate.is_committed]
         is_dormant = False
         if commits:
-            self._warn(f"{lost}, and it was APPROVED. Tell your colleagues.")
-            if at - max(commits) >= _MAX_ALARM_TIME:
-                self._forget(kept)
-        elif has_objection and _has_all_files(cases[-1].request, request):
-            self._forget(kept)  # The log now warns every later approver.
-        elif any(ceremony_state.ending is None for ceremony_state in unaware):
+            self._warn(f"{lost}, and the request was APPROVED. Tell your colleagues.")
+            if at - max(commits) >= _APPROVED_WARNING_PERIOD:
+                self._forget(item)
+        elif has_objection and _has_all_files(ceremonies[-1].request, request):
+            self._forget(item)  # The log now warns every later approver.
+        elif any(candidate.ending is None for candidate in unaware):
             self._warn(f"{lost}, and the same files were requested again. Reject the open request too.")
-        elif cases[-1] is of_version[-1] and cases[-1].is_interrupted and at < cases[-1].request.expires:
+        elif (
+            ceremonies[-1] is of_version[-1]
+            and ceremonies[-1].is_interrupted
+            and at < ceremonies[-1].request.expires
+        ):
             self._warn(f"{lost}. If the request is resumed, reject it again.")
         else:
             is_dormant = True
-            if not kept.is_dormant:
-                self._warn(f"{lost}, and can no longer count.")
-        if is_dormant != kept.is_dormant:
-            self._file.run(
-                "UPDATE journal SET is_dormant = ? WHERE digest = ?", is_dormant, kept.statement.digest
+            if not item.is_dormant:
+                self._warn(f"{lost}, and it is too late to resend it.")
+        if is_dormant != item.is_dormant:
+            self._database.run(
+                "UPDATE journal SET is_dormant = ? WHERE digest = ?", is_dormant, item.statement.digest
             )
 
-    def _forget(self, kept: OutboxItem) -> None:
-        self._file.run("DELETE FROM journal WHERE digest = ?", kept.statement.digest)
+    def _forget(self, item: OutboxItem) -> None:
+        self._database.run("DELETE FROM journal WHERE digest = ?", item.statement.digest)
 
 
 def describe_statement(statement: Statement, history: LogHistory) -> str:
-    """Return ``approval of widget 1.0``.  Names have a strict spelling, so it is safe to show."""
+    """Return a description such as ``approval of widget 1.0``.
+
+    The result is safe to display, because product names and versions are limited to safe characters.
+    """
     kind = type(statement).__name__.lower()
     if isinstance(statement, Request):
         return f"{kind} for {statement.product} {statement.version}"
-    ceremony_state = _find_case(statement, history) if isinstance(statement, Decision) else None
-    return (
-        f"{kind} of {ceremony_state.request.product} {ceremony_state.request.version}"
-        if ceremony_state
-        else kind
-    )
+    state = _find_ceremony(statement, history) if isinstance(statement, Decision) else None
+    return f"{kind} of {state.request.product} {state.request.version}" if state else kind
 
 
 def _rejects_open(statement: Statement, state: LogState) -> bool:
@@ -229,9 +240,9 @@ def _rejects_open(statement: Statement, state: LogState) -> bool:
 def _applies_to(request: Request, rejected: Request, signer: str) -> bool:
     """Return whether a signer's rejection of one request also objects to another request.
 
-    One shared file is enough, because an attacker could otherwise add a harmless file. A requester who
-    cancels objects to nothing, so a cancellation applies only where the coordinator resumes the requester's
-    CI job. Such a resumption keeps the expiry.
+    One shared file is enough, because an attacker could otherwise evade the rejection by adding a harmless
+    file. A requester's rejection of their own request is only a cancellation. It applies to another request
+    only if the coordinator resumed the requester's CI job, in which case both requests have the same expiry.
     """
     if request.digest == rejected.digest:
         return True
@@ -251,7 +262,7 @@ def _has_all_files(request: Request, rejected: Request) -> bool:
 
 
 def _has_reconsidered(rejection: Statement, ceremony_state: CeremonyState) -> bool:
-    """Return whether the signer of a lost rejection has rejected a request, or has approved it since."""
+    """Return whether the signer of a lost rejection has rejected the given request, or approved it later."""
     return any(
         isinstance(decision, Rejection) or decision.signed_at > rejection.signed_at
         for decision in (signed.decision for signed in ceremony_state.ceremony.decisions)
@@ -260,10 +271,10 @@ def _has_reconsidered(rejection: Statement, ceremony_state: CeremonyState) -> bo
 
 
 def _find_rejected(statement: Statement, history: LogHistory) -> CeremonyState | None:
-    return _find_case(statement, history) if isinstance(statement, Rejection) else None
+    return _find_ceremony(statement, history) if isinstance(statement, Rejection) else None
 
 
-def _find_case(decision: Decision, history: LogHistory) -> CeremonyState | None:
+def _find_ceremony(decision: Decision, history: LogHistory) -> CeremonyState | None:
     try:
         return load_case(history, decision.request)
     except QuorumsealError:

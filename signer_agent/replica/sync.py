@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the coordinator's pages to the replica.  An entry is kept once a signed checkpoint covers it."""
+"""Downloads new log entries, verifies them, and stores them in the replica.
+
+Entries are committed only if they follow the rules and a checkpoint that was signed with the log's key covers
+them. The module also detects a coordinator that has rolled back its log or signed two histories (a split
+view). See ``signer_agent.replica`` for an overview.
+"""
 
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
@@ -27,7 +32,7 @@ from quorumseal.wire.time_budget import CoordinatorTimeBudget
 from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.wire.transport import Transport
 from signer_agent.replica import errors
-from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_spool
+from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
 from signer_agent.replica.replica import Replica
 
 _BEYOND_ANY_END: Final = 1 << 40
@@ -35,20 +40,24 @@ _NOT_COVERED: Final = "sent entries that its checkpoint does not cover"
 
 
 class PinnedOrganization(Frozen):
-    """Whose log a home reads."""
+    """Identifies the organization whose log an agent expects."""
 
     organisation: str
     pinned: str | None
-    """None until its owner has confirmed a root."""
+    """The digest of the root of trust that the user confirmed, or None if they have not confirmed one yet."""
 
     def fits(self, state: LogState) -> bool:
-        """The pinned root vouches for those before it by their digests, so a log is read from its start."""
+        """Return whether a log state belongs to the expected organization.
+
+        The pinned root of trust can be anywhere in the log's chain of roots. Each root contains the digest of
+        its predecessor, so the pinned root also authenticates the part of the chain that precedes it.
+        """
         if self.pinned is None:
             return state.root.organisation == self.organisation
         return self.pinned in state.signed.root_digests
 
 
-class _ForkError(Exception):
+class _SplitViewError(Exception):
     def __init__(self, origin: str, proof: SplitViewProof) -> None:
         self.origin, self.proof = origin, proof
 
@@ -60,43 +69,60 @@ def read_log(
     wait_seconds: float,
     time_budget: CoordinatorTimeBudget,
 ) -> None:
-    """Keep what is new; refuse a coordinator that has lost or forked what the replica has."""
-    home, had = replica.file.home, replica.state
-    origin, start = (had.policy.log.origin, had.witness_state.tree.size) if had else (None, 0)
+    """Update the replica with the coordinator's new entries.
+
+    Args:
+        replica: The replica to update.
+        transport: The connection to the coordinator, or a transfer file.
+        pinned: The organization that the log must belong to.
+        wait_seconds: How long the coordinator may wait for a new entry before it responds.
+        time_budget: The time limit for downloading and verifying the entries.
+
+    Raises:
+        UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
+            signed two histories (``log.fork``), or its response cannot be verified.
+    """
+    home, previous = replica.file.home, replica.state
+    origin, start = (previous.policy.log.origin, previous.witness_state.tree.size) if previous else (None, 0)
     known = {log.origin for log in replica.logs()}
-    with time_budget.running(), open_spool(home, time_budget) as buffer:
-        # Nothing in a forked log matters any more, and its end leads to the next one.
+    with time_budget.running(), open_download_buffer(home, time_budget) as buffer:
+        # After a split view, skip the rest of the current log. Reading past its end returns the next log.
         buffer.fill(transport, origin, _BEYOND_ANY_END if replica.has_split_view else start, wait_seconds)
         try:
-            _take(replica, buffer, pinned)
-        except _ForkError as fork:
+            _apply_buffer(replica, buffer, pinned)
+        except _SplitViewError as split_view:
+            # The transaction was rolled back. Save the proof, and then retry, because the buffer may also
+            # contain a new log that replaces this one.
             with replica.file.writing():
-                replica.save_split_view_proof(fork.origin, fork.proof)
-            _take(replica, buffer, pinned)
+                replica.save_split_view_proof(split_view.origin, split_view.proof)
+            _apply_buffer(replica, buffer, pinned)
     if replica.has_split_view:
         raise errors.split_view_error(home)
-    is_as_far = any(
+    is_caught_up = any(
         segment.end >= start
         if segment.origin == origin
         else segment.origin not in known and segment.start == 0 < segment.end
-        for segment in buffer.stretches
+        for segment in buffer.segments
     )
-    if had is not None and not is_as_far:
-        raise errors.behind(home)
+    if previous is not None and not is_caught_up:
+        raise errors.missing_entries_error(home)
 
 
-def _take(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
+def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
     with replica.write_transaction() if buffer.count else replica.file.reading():
-        for segment in buffer.stretches:
-            _keep(replica, segment, *_find_new(replica, segment, buffer.entries(segment)))
+        for segment in buffer.segments:
+            _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
         if replica.state is not None and not pinned.fits(replica.state):
-            raise errors.foreign_log(pinned.organisation)
+            raise errors.wrong_organization_error(pinned.organisation)
 
 
-def _find_new(replica: Replica, segment: LogSegment, entries: Iterator[bytes]) -> tuple[int, Iterable[bytes]]:
-    """Return the index of the first entry that the replica lacks, and the entries from there on.
+def _find_new_entries(
+    replica: Replica, segment: LogSegment, entries: Iterator[bytes]
+) -> tuple[int, Iterable[bytes]]:
+    """Return the index of the first entry that the replica is missing, and the entries from that index on.
 
-    It may have more than when it asked: ``agent run`` and a command read the same entries at the same time.
+    The replica may have grown since the download started, because another process can store the same
+    entries concurrently.
     """
     logs, nothing = replica.logs(), (segment.end, ())
     if replica.state is None or all(log.origin != segment.origin for log in logs):
@@ -113,12 +139,18 @@ def _find_new(replica: Replica, segment: LogSegment, entries: Iterator[bytes]) -
             return min(log.size, segment.end), entries if segment.end > log.size else ()
         check_split_view_proof(proof, log.origin, [log_key_of(replica.state)])
     except (ProofError, ValueError):
-        raise errors.unproved("sent a log that does not fit yours, without its signature") from None
-    raise _ForkError(log.origin, proof)
+        raise errors.unverifiable_response_error(
+            "sent a log that conflicts with your copy and is not validly signed"
+        ) from None
+    raise _SplitViewError(log.origin, proof)
 
 
 def find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: bytes) -> SplitViewProof | None:
-    """Return what would prove a fork if the log's key signed this checkpoint of an earlier size."""
+    """Compare a signed checkpoint of an earlier size with the replica, and return None if they agree.
+
+    Otherwise, return a split-view proof. This function does not verify the checkpoint's signature, so the
+    proof is valid only if the log's key signed ``note``.
+    """
     past = replica.tree_at(log, size)
     if split_note(note)[0] == Checkpoint(log.origin, size, past.root()).text:
         return None
@@ -129,17 +161,17 @@ def find_split_view_proof(replica: Replica, log: StoredLog, size: int, note: byt
 def _compare_longer(
     replica: Replica, log: StoredLog, segment: LogSegment, entries: Iterator[bytes]
 ) -> SplitViewProof | None:
-    """Use up the entries that the replica has too; return what would prove a fork if the trees differ."""
+    """Consume the entries that overlap the replica. If they differ, return an unverified split-view proof."""
     if segment.start > log.size:
-        raise ValueError("entries are missing in between")
-    theirs = Frontier(segment.start, segment.frontier or replica.tree_at(log, segment.start).nodes)
+        raise ValueError("there is a gap between the replica and the segment")
+    remote_tree = Frontier(segment.start, segment.frontier or replica.tree_at(log, segment.start).nodes)
     for data in islice(entries, log.size - segment.start):
-        theirs, _ = theirs.extend([leaf_hash(data)])
-    if theirs == replica.tree_at(log, log.size):
+        remote_tree, _ = remote_tree.extend([leaf_hash(data)])
+    if remote_tree == replica.tree_at(log, log.size):
         return None
     leaves = _leaves_of(entries)
     return SplitViewProof(
-        smaller=log.checkpoint, larger=segment.checkpoint, frontier=theirs.nodes, leaves=leaves
+        smaller=log.checkpoint, larger=segment.checkpoint, frontier=remote_tree.nodes, leaves=leaves
     )
 
 
@@ -147,51 +179,57 @@ def _leaves_of(entries: Iterable[bytes]) -> tuple[bytes, ...]:
     return tuple(islice(map(leaf_hash, entries), MAX_FORK_LEAVES))
 
 
-def _keep(replica: Replica, segment: LogSegment, start: int, entries: Iterable[bytes]) -> None:
-    state, at, show = replica.state, datetime.now(UTC), count_meter("Checking the log")
+def _store_segment(replica: Replica, segment: LogSegment, start: int, entries: Iterable[bytes]) -> None:
+    state, at, show_progress = replica.state, datetime.now(UTC), count_meter("Checking the log")
     try:
         for index, data in enumerate(entries, start):
-            show(index, segment.end)
-            state = _fold(replica, state, data, at)
+            show_progress(index, segment.end)
+            state = _apply_entry(replica, state, data, at)
             if state.policy.log.origin != segment.origin:
-                raise errors.unproved(_NOT_COVERED)
+                raise errors.unverifiable_response_error(_NOT_COVERED)
     finally:
-        show(segment.end, segment.end)
+        show_progress(segment.end, segment.end)
     if state is not None and state is not replica.state:
-        replica.keep_state(state, _open_own_checkpoint(segment.checkpoint, state))
+        replica.save_state(state, _open_own_checkpoint(segment.checkpoint, state))
 
 
-def _fold(replica: Replica, state: LogState | None, data: bytes, at: datetime) -> LogState:
+def _apply_entry(replica: Replica, state: LogState | None, data: bytes, at: datetime) -> LogState:
     try:
         entry = read_entry(data)
-        if entry.at - MAX_CLOCK_SKEW > at:  # W1, and more often the fault of this machine
-            raise errors.from_the_future()
+        if entry.at - MAX_CLOCK_SKEW > at:  # Rule W1 gets its own message, as the local clock is often wrong.
+            raise errors.future_entry_error()
         if state is None:
             return start_log(entry, replica, pinned=None, at=at)
         return append_entry(state, entry, replica, at=at)
     except UserFacingError:
         raise
     except QuorumsealError as error:
-        raise errors.broken_rule(error, replica.file.home) from None
+        raise errors.rule_violation_error(error, replica.file.home) from None
 
 
 def _open_own_checkpoint(note: bytes, state: LogState) -> bytes:
-    """Return the state's checkpoint with the log's line, and none of what else a note may carry."""
+    """Verify a signed checkpoint against the state, and return it with only the log's own signature."""
     origin = state.policy.log.origin
     try:
         key = log_key_of(state)
         if open_checkpoint(note, origin, [key]) != state.checkpoint:
-            raise errors.unproved(_NOT_COVERED)
+            raise errors.unverifiable_response_error(_NOT_COVERED)
     except ProofError:
-        raise errors.unproved("sent a checkpoint that the log's key has not signed") from None
+        raise errors.unverifiable_response_error(
+            "sent a checkpoint that is not signed with the log's key"
+        ) from None
     text, lines = split_note(note)
     own = next(blob for name, blob in lines if name == origin and blob.startswith(note_key_id(origin, key)))
     return f"{text}\n{signature_line(origin, own)}".encode()
 
 
 def log_key_of(state: LogState) -> PublicKey:
-    """Only the key in force counts: the thief of a retired one could otherwise stop an agent for good."""
+    """Return the log key that the active policy lists.
+
+    Retired keys are not accepted. Otherwise, someone who stole a retired key could forge a split view and
+    permanently stop the agent.
+    """
     key = load_key(state.policy.log.key)
     if key is None:
-        raise ProofError("the log's key is of an unknown kind")
+        raise ProofError("the log's key has an unknown type")
     return key

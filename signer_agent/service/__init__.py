@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agent that keeps running, and its doctor.
+"""Runs the agent as a long-lived service, and diagnoses problems with it.
 
-``run_command`` is the loop of ``agent run``.  In each round the ``watch`` says what waits for its owner, and
-a ``machine`` may approve.  ``login`` has the system start it, and ``examination`` is the agent's ``doctor``.
+``run_command`` implements ``quorumseal agent run``, which updates the replica and cosigns the log in a loop.
+After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and
+``activity_reporter`` prints what changed and what is waiting for the signer.
+
+``autostart`` configures systemd or launchd to start the service at login. ``doctor_checks`` contains the
+checks that ``quorumseal doctor`` runs for an agent.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``agent run`` says: what has happened since it last looked, and what waits for its owner."""
+"""Prints the output of ``agent run``: new activity in the log, and whatever is waiting for the signer."""
 
 import time
 from contextlib import suppress
@@ -20,66 +20,71 @@ from signer_agent.agent import Agent
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
-MAX_TOLD_ENTRIES: Final = 1000
+MAX_REPORTED_ENTRIES: Final = 1000
 PROPOSAL_SECONDS: Final = 600.0
-"""Proposals stand in no log, so it has to ask for them."""
+"""The polling interval for policy proposals, which are not in the log and must be fetched separately."""
 
 
 class ActivityReporter:
-    """Making a release's record also fetches its texts and findings, so the replica has them for later."""
+    """Reports changes to releases and to the policy since the previous report.
+
+    As a side effect, reporting a release downloads its comments and findings into the replica's cache.
+    """
 
     def __init__(self, screen: Screen) -> None:
         self.waiting: list[str] = []
-        """The releases that wait for its owner."""
+        """The releases that are waiting for this agent's signer, as PRODUCT@VERSION."""
         self._screen = screen
-        self._seen: int | None = None
-        """The position of the first entry that it has not looked at."""
+        self._next_position: int | None = None
+        """The position of the first log entry that has not been reported, or None before the first report."""
         self._policy = ""
-        self._told_proposals: set[str] = set()
-        self._asks_at = 0.0
+        self._reported_proposals: set[str] = set()
+        self._next_proposal_check = 0.0
 
-    def look(self, agent: Agent) -> None:
+    def report(self, agent: Agent) -> None:
+        """Print what has changed since the last call. The first call prints all open requests."""
         state, name = agent.state, agent.settings.name
-        if self._seen is None:
-            self._screen.say(
-                Severity.FACT, f"The agent of {name} follows the log of {agent.settings.organisation}."
-            )
+        if self._next_position is None:
+            organization = agent.settings.organisation
+            self._screen.say(Severity.FACT, f"The agent for {name} is following the log of {organization}.")
         elif self._policy != state.policy.digest:
-            self._screen.say(Severity.WARNING, "There is a new policy.")
-            self._screen.command("Read it:", agent.home.command("policy show"))
+            self._screen.say(Severity.WARNING, "A new policy is now active.")
+            self._screen.command("To view it:", agent.home.command("policy show"))
             if own := find_backlog(state, agent.history, at=now()).to_resume.get(name):
                 self._screen.say(
                     Severity.WAITING, f"The policy change interrupted {len(own):,} of your requests."
                 )
-                self._screen.command("Resume them:", agent.home.command("request --reapprove"))
-            self.waiting, self._asks_at = [], 0
-        cases = (
-            state.open_ceremonies.values() if self._seen is None else self._changed_cases(agent, self._seen)
+                self._screen.command("To resume them:", agent.home.command("request --reapprove"))
+            self.waiting, self._next_proposal_check = [], 0
+        ceremonies = (
+            state.open_ceremonies.values()
+            if self._next_position is None
+            else self._changed_ceremonies(agent, self._next_position)
         )
         for release in dict.fromkeys(
-            (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in cases
+            (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in ceremonies
         ):
-            self._tell(agent, agent.record(cases_of(agent.history, *release)))
-        self._seen, self._policy = state.size, state.policy.digest
-        if name in state.root.persons and time.monotonic() >= self._asks_at:
-            self._asks_at = time.monotonic() + PROPOSAL_SECONDS
-            with suppress(QuorumsealError):  # `policy sign` explains what is wrong with one
-                self._tell_proposals(agent)
+            self._report_release(agent, agent.record(cases_of(agent.history, *release)))
+        self._next_position, self._policy = state.size, state.policy.digest
+        if name in state.root.persons and time.monotonic() >= self._next_proposal_check:
+            self._next_proposal_check = time.monotonic() + PROPOSAL_SECONDS
+            with suppress(QuorumsealError):  # `policy sign` reports these errors when the user runs it.
+                self._report_proposals(agent)
 
-    def _changed_cases(self, agent: Agent, since: int) -> list[CeremonyState]:
+    def _changed_ceremonies(self, agent: Agent, since: int) -> list[CeremonyState]:
         state, log = agent.state, agent.replica.logs()[-1]
-        start = max(since - log.first, log.size - MAX_TOLD_ENTRIES, 0)
+        start = max(since - log.first, log.size - MAX_REPORTED_ENTRIES, 0)
         named = (read_entry(data).ceremony for data in agent.replica.entries(log, start, log.size))
-        cases = []
+        ceremonies = []
         for request in dict.fromkeys(filter(None, named)):
-            with suppress(QuorumsealError):  # a note may name anything
-                cases.append(get_ceremony_state(request, state, agent.history))
-        return cases
+            with suppress(QuorumsealError):  # A note entry can refer to a request that does not exist.
+                ceremonies.append(get_ceremony_state(request, state, agent.history))
+        return ceremonies
 
-    def _tell(self, agent: Agent, record: ReleaseRecord) -> None:
+    def _report_release(self, agent: Agent, record: ReleaseRecord) -> None:
         viewer = Viewer(name=agent.settings.name, options=agent.home.option)
         release, is_awaited = f"{record.product}@{record.version}", record.awaits(agent.settings.name)
-        self.waiting = [each for each in self.waiting if each != release] + [release] * is_awaited
+        self.waiting = [other for other in self.waiting if other != release] + [release] * is_awaited
         still_open = [request for request in record.requests if request.is_open]
         for request in still_open:
             severity, line = request_line(record, request, viewer)
@@ -90,12 +95,12 @@ class ActivityReporter:
             for label, command in next_commands(record, viewer)[-1:]:
                 self._screen.command(label, command)
 
-    def _tell_proposals(self, agent: Agent) -> None:
+    def _report_proposals(self, agent: Agent) -> None:
         name, proposals = agent.settings.name, open_proposals(agent.link.get_pending(), agent)
         awaiting = {
             proposal.policy.digest for proposal in proposals if name in awaited_signers(proposal, agent.state)
         }
-        if awaiting - self._told_proposals:
-            self._screen.say(Severity.WAITING, "A proposed policy waits for you.")
-            self._screen.command("Read it, and sign:", agent.home.command("policy sign"))
-        self._told_proposals = awaiting
+        if awaiting - self._reported_proposals:
+            self._screen.say(Severity.WAITING, "A proposed policy is waiting for your signature.")
+            self._screen.command("To review and sign it:", agent.home.command("policy sign"))
+        self._reported_proposals = awaiting

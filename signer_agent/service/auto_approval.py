@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine approves by itself only a plain release whose bytes it has, unless the log warns."""
+"""Lets a machine signer automatically approve releases that are identical to its own builds.
+
+This supports reproducible builds. Only regular releases are approved, and only if the review has no warnings
+other than findings about the contents of the files, which are left for people to judge.
+"""
 
 import time
 from typing import Final
@@ -23,58 +27,63 @@ from signer_agent.review.review import private_directory, review_request
 
 MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0
-"""Between two looks at one request: its own build may still be running."""
-_PLAIN_CONSENT: Final = ApprovalOptions(
+"""The longest delay before a request is retried. A retry is useful if the local build was still running."""
+_DEFAULT_OPTIONS: Final = ApprovalOptions(
     yes=True, why=None, despite=frozenset(), checks=frozenset(), roles=frozenset()
 )
 
 
 class AutoApprover:
-    """It does nothing without ``approve_matching``."""
+    """Approves matching releases if the ``approve_matching`` setting is enabled."""
 
     def __init__(self, screen: Screen) -> None:
         self._screen = screen
-        self._put_off: dict[str, tuple[float, float, str]] = {}
-        """By a request's digest: when to look again, after which pause, and why."""
+        self._retries: dict[str, tuple[float, float, str]] = {}
+        """Maps a request's digest to the time of the next attempt, the last delay, and the failure reason."""
 
     def check_settings(self, agent: Agent) -> None:
+        """Raise an error if ``approve_matching`` is enabled without an ``artifacts`` directory."""
         if agent.settings.approve_matching and agent.settings.artifacts is None:
-            reason = "approve_matching needs a directory with this machine's own builds"
+            reason = "The approve_matching setting requires a directory that contains this signer's builds"
             next_step = f"Set artifacts in {shell_quote(str(agent.home.settings_file))}."
             raise UserFacingError("usage.settings", reason, next_step)
 
     def approve_matching(self, agent: Agent) -> None:
+        """Try to approve each open request that is waiting for this signer, with backoff after failures."""
         name = agent.settings.name
         if not agent.settings.approve_matching:
             return
         self.check_settings(agent)
         if name in agent.state.policy.persons:
-            agent.warn(f"approve_matching does nothing: {name} is a person, and must see what they sign.")
+            agent.warn(f"approve_matching is ignored: {name} is a person and must review what they sign.")
             return
-        self._put_off = {
-            request: each for request, each in self._put_off.items() if request in agent.state.open_ceremonies
+        self._retries = {
+            request: retry
+            for request, retry in self._retries.items()
+            if request in agent.state.open_ceremonies
         }
         for request in [*agent.state.open_ceremonies]:
-            ceremony_state, (due, pause, why) = (
-                agent.state.open_ceremonies.get(request),
-                self._put_off.get(request, (0, 0, "")),
-            )
+            ceremony_state = agent.state.open_ceremonies.get(request)
+            due, pause, last_reason = self._retries.get(request, (0, 0, ""))
             if ceremony_state is None or time.monotonic() < due or not _is_for_machine(agent, ceremony_state):
                 continue
             release = f"{ceremony_state.request.product} {ceremony_state.request.version}"
             try:
                 _approve(agent, ceremony_state)
-                self._screen.say(Severity.PROVED, f"This machine has the same bytes, and approved {release}.")
+                self._screen.say(Severity.PROVED, f"Approved {release}, which matches the local build.")
             except QuorumsealError as error:
                 reason = explain(error, agent.home.option).reason
                 pause = min(max(2 * pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS)
-                if reason != why:
-                    self._screen.say(Severity.WARNING, f"This machine has not approved {release}. {reason}.")
-                self._put_off[request] = time.monotonic() + pause, pause, reason
+                if reason != last_reason:
+                    self._screen.say(Severity.WARNING, f"Did not approve {release}. {reason}.")
+                self._retries[request] = time.monotonic() + pause, pause, reason
 
 
 def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
-    """People decide on revocations, on break-glass, and on its ratification."""
+    """Return whether a request is waiting for this machine signer and can be approved automatically.
+
+    Revocations, break-glass releases, and their ratifications always require a decision by people.
+    """
     request, invited = ceremony_state.request, whose_turn(ceremony_state, agent.state).values()
     if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
         return False
@@ -89,19 +98,21 @@ def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
 
 def _approve(agent: Agent, ceremony_state: CeremonyState) -> None:
     request = ceremony_state.request
-    draft = draft_approval(agent, request, _PLAIN_CONSENT)
+    draft = draft_approval(agent, request, _DEFAULT_OPTIONS)
     check_may_approve(agent, draft, request)
-    # Neither the present directory nor a download: the requester's own copy always matches.
-    # Nor the directory of all builds: the requester chooses the names, and could name another release's file.
+    # Search only this release's build directory. A download or a file in the working directory could be the
+    # requester's own copy, which always matches. Searching all builds would also be unsafe, because the
+    # requester chooses the file names and could name a file that belongs to another release.
     built = f"{agent.settings.artifacts}/{request.product}@{request.version}"
     files = LocalArtifacts(hashed=tuple(find_artifacts(request, (), [built], no_progress)))
     check_approvable(files, "")
     with private_directory() as directory:
         review = review_request(agent, request, files, read_evidence(agent, ceremony_state), directory)
-    # What is inside is for people to judge, and nobody tells a machine "despite".  It signs what it found.
-    inside = [finding for finding in review.inspection.findings if finding.code != INSPECTOR_FAILED]
-    if warnings := [finding for finding in review.warnings if finding not in inside]:
+    # Findings about the contents of the files are for people to judge, so the approval only records them. Any
+    # other warning prevents the approval, because no one is present to accept it with --accept-warnings.
+    content_findings = [finding for finding in review.inspection.findings if finding.code != INSPECTOR_FAILED]
+    if warnings := [finding for finding in review.warnings if finding not in content_findings]:
         raise UserFacingError("review.warnings", visible(warnings[0].says), "")
-    if unmade := sorted(draft.checks - review.inspection.checks):
-        raise UserFacingError("review.checks", f"No program here makes the check {unmade[0]}", "")
+    if missing_checks := sorted(draft.checks - review.inspection.checks):
+        raise UserFacingError("review.checks", f"No inspector performed the check {missing_checks[0]}", "")
     sign_approval(agent, draft, review, None)

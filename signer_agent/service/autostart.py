@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Start ``agent run`` at each login: by a user unit of systemd, or by launchd."""
+"""Starts ``agent run`` at each login, using a systemd user unit on Linux or a launchd agent on macOS."""
 
 import hashlib
 import os
@@ -20,21 +20,21 @@ _RESTART_SECONDS: Final = 30
 
 
 def can_start_at_login() -> bool:
-    """Whether this user has a manager of services; in a container or by ``su``, there is often none."""
+    """Return whether this user has a service manager. There is often none in a container or after ``su``."""
     if _is_macos():
         return _succeeds("launchctl", "print", f"gui/{os.getuid()}")
     return _succeeds("systemctl", "--user", "show-environment")
 
 
 def start_at_login(home: AgentHome) -> Path:
-    """Start the agent of this home now and at each login; return the file that says so."""
+    """Start the agent now and at each login, and return the path of the service definition file."""
     name = f"quorumseal-agent-{hashlib.sha256(os.fsencode(home.directory)).hexdigest()[:8]}"
-    # -P: no module of the directory in which it starts may pass for one of ours.
+    # -P prevents Python from importing a module in the working directory instead of Quorumseal's own module.
     program = [sys.executable, "-P", "-m", "quorumseal", "agent", "run", "--home", str(home.directory)]
     if _is_macos():
         file, domain = Path.home() / "Library" / "LaunchAgents" / f"{name}.plist", f"gui/{os.getuid()}"
         _write(file, write_plist(name, program, home.directory / "agent.log"))
-        _succeeds("launchctl", "bootout", f"{domain}/{name}")  # it fails if none was running
+        _succeeds("launchctl", "bootout", f"{domain}/{name}")  # This fails harmlessly if it was not running.
         steps: list[tuple[str, ...]] = [("launchctl", "bootstrap", domain, str(file))]
     else:
         settings = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config")
@@ -44,14 +44,14 @@ def start_at_login(home: AgentHome) -> Path:
         steps = [("systemctl", "--user", *verb) for verb in verbs]
     for step in steps:
         if not _succeeds(*step):
-            reason = f"Your agent does not start at login: {' '.join(map(shell_quote, step))} failed"
-            raise UserFacingError(
-                "agent.login", reason, "Start it yourself:", command=home.command("agent run")
-            )
+            reason = f"Cannot start your agent at login because {' '.join(map(shell_quote, step))} failed"
+            command = home.command("agent run")
+            raise UserFacingError("agent.login", reason, "To start the agent manually:", command=command)
     return file
 
 
 def write_unit(program: Sequence[str]) -> bytes:
+    """Return a systemd unit file that runs the given command line."""
     return f"""\
 [Unit]
 Description=Quorumseal agent: reads and cosigns the log
@@ -68,6 +68,7 @@ WantedBy=default.target
 
 
 def write_plist(label: str, program: Sequence[str], log_file: Path) -> bytes:
+    """Return a launchd property list that runs the given command line."""
     return plistlib.dumps(
         {
             "Label": label,
@@ -81,19 +82,23 @@ def write_plist(label: str, program: Sequence[str], log_file: Path) -> bytes:
     )
 
 
-def _quote_for_systemd(word: str) -> str:
-    """Within quotes, systemd still expands ``%`` and ``$`` (systemd.syntax, systemd.service)."""
-    data = os.fsencode(word).replace(b"%", b"%%").replace(b"$", b"$$")
-    spelt = (chr(byte) if 0x20 <= byte < 0x7F and byte not in b'"\\' else f"\\x{byte:02x}" for byte in data)
-    return f'"{"".join(spelt)}"'
+def _quote_for_systemd(argument: str) -> str:
+    """Quote a command-line argument for a systemd unit file.
+
+    systemd expands ``%`` and ``$`` even inside quotes, so both are doubled (see systemd.syntax(7) and
+    systemd.service(5)).
+    """
+    data = os.fsencode(argument).replace(b"%", b"%%").replace(b"$", b"$$")
+    escaped = (chr(byte) if 0x20 <= byte < 0x7F and byte not in b'"\\' else f"\\x{byte:02x}" for byte in data)
+    return f'"{"".join(escaped)}"'
 
 
 def _write(file: Path, data: bytes) -> None:
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        reason = f"{shell_quote(str(file.parent))} cannot be made: {error.strerror}"
-        raise UserFacingError("agent.login", reason, "Check that you may write there.") from None
+        reason = f"Cannot create the directory {shell_quote(str(file.parent))}: {error.strerror}"
+        raise UserFacingError("agent.login", reason, "Check the parent directory's permissions.") from None
     replace_file(str(file), data)
 
 
@@ -101,10 +106,10 @@ def _is_macos() -> bool:
     return sys.platform == "darwin"
 
 
-def _succeeds(*words: str) -> bool:
+def _succeeds(*arguments: str) -> bool:
     try:
-        done = subprocess.run(  # noqa: S603 - the words are ours
-            words, stdin=subprocess.DEVNULL, capture_output=True, timeout=_MAX_PROGRAM_SECONDS
+        done = subprocess.run(  # noqa: S603 - this module builds the arguments, and no shell is used
+            arguments, stdin=subprocess.DEVNULL, capture_output=True, timeout=_MAX_PROGRAM_SECONDS
         )
     except (OSError, subprocess.TimeoutExpired):
         return False

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agent's part of ``doctor``: all that could keep its owner from signing.  It asks for no passphrase."""
+"""The checks that ``quorumseal doctor`` runs to find anything that could prevent a signer from signing.
+
+None of the checks prompts for a passphrase.
+"""
 
 import stat
 from collections.abc import Callable, Iterable, Iterator
@@ -19,32 +22,35 @@ from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
-from signer_agent.replica.errors import damaged, explain
+from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_witness_name
 from signer_agent.signing import release_keys
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
-    is_usual = directory.absolute() == AgentHome.find(None).directory
-    with Agent(AgentHome.find(None if is_usual else str(directory))) as agent:
-        # In this order: the log says which key signs.
-        for part in _examine_files, _examine_coordinator, _examine_key_sources:
-            yield from _try(part, agent)
+    """Run all checks for the agent in the given agent home directory, and yield their results."""
+    is_default = directory.absolute() == AgentHome.find(None).directory
+    with Agent(AgentHome.find(None if is_default else str(directory))) as agent:
+        # Update the replica before checking the keys, because the log determines which key is in use.
+        for check in _examine_files, _examine_coordinator, _examine_key_sources:
+            yield from _run_check(check, agent)
         if agent.replica.state is not None:
-            for part in (
-                _examine_journal,
-                _examine_listing,
+            for check in (
+                _examine_outbox,
+                _examine_key_status,
                 _examine_witness,
                 _examine_policy,
                 _examine_release_keys,
             ):
-                yield from _try(part, agent)
+                yield from _run_check(check, agent)
 
 
-def _try(part: Callable[[Agent], Iterable[DiagnosticResult]], agent: Agent) -> Iterator[DiagnosticResult]:
-    """One fault must not hide the others."""
+def _run_check(
+    check: Callable[[Agent], Iterable[DiagnosticResult]], agent: Agent
+) -> Iterator[DiagnosticResult]:
+    """Run a check and turn any error into a result, so that one problem does not hide the others."""
     try:
-        yield from part(agent)
+        yield from check(agent)
     except QuorumsealError as error:
         yield refused(explain(error, agent.home.option))
 
@@ -52,10 +58,11 @@ def _try(part: Callable[[Agent], Iterable[DiagnosticResult]], agent: Agent) -> I
 def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
     directory = shell_quote(str(agent.home.directory))
     if agent.home.directory.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        yield wrong(f"Others can replace the files in {directory}", "Close it", f"chmod 700 {directory}")
+        message = f"Other users can replace the files in {directory}"
+        yield wrong(message, "To restrict access", f"chmod 700 {directory}")
     if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
-        raise damaged(agent.home)
-    yield fine("Your copy of the log is sound")
+        raise corrupted_replica_error(agent.home)
+    yield fine("Your copy of the log passed the database integrity check")
 
 
 def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -65,32 +72,32 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
     for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
         public = read_public_key(source)
         if not public.is_plain or source.startswith(SERVICES):
-            open_key(source, bytes)  # refuses one that the ssh-agent lacks, or for which no service signs
+            open_key(source, bytes)  # This raises an error if the ssh-agent or the KMS cannot use the key.
         if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
-            says = "Your ssh-agent may be forwarded, so root on this machine could sign as you"
-            yield warning(says, "Sign on the machine that has the key.")
-        yield fine(f"The key {shell_quote(source)} is at hand")
+            message = "Your ssh-agent may be forwarded, so the root user on this computer could sign as you"
+            yield warning(message, "Sign on the computer that has the key.")
+        yield fine(f"The key {shell_quote(source)} is available")
 
 
 def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
-    """It also refuses a clock that is off."""
+    """Check the connection by synchronizing the log, which also detects an incorrect clock."""
     agent.sync()
-    yield fine("The coordinator answers, and its log fits your copy")
+    yield fine("The coordinator is reachable, and its log is consistent with your copy")
 
 
-def _examine_journal(agent: Agent) -> Iterator[DiagnosticResult]:
-    for kept in agent.journal.unarrived():
-        says = f"Your {agent.journal.describe(kept)} is not in the log"
-        if isinstance(kept.statement, Rejection):
-            yield wrong(says, "Tell your colleagues yourself, and the operator.")
+def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
+    for item in agent.journal.unarrived():
+        message = f"Your {agent.journal.describe(item)} is not in the log"
+        if isinstance(item.statement, Rejection):
+            yield wrong(message, "Tell your colleagues directly, and notify the operator.")
         else:
-            yield warning(says, "Each command sends it again. If it stays so, tell the operator.")
+            yield warning(message, "Every command resends it. If the problem persists, notify the operator.")
     if agent.replica.forks() and not agent.replica.has_split_view:
         command = agent.home.command("fetch --log log.transfer")
-        yield warning("An earlier log had two histories", "See that your auditor has the proof", command)
+        yield warning("An earlier log had a split view", "To export the proof for your auditor", command)
 
 
-def _examine_listing(agent: Agent) -> Iterator[DiagnosticResult]:
+def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
     settings, blocked = agent.settings, agent.state.blocked
     if settings.key is None:
         return
@@ -98,21 +105,23 @@ def _examine_listing(agent: Agent) -> Iterator[DiagnosticResult]:
     if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
         yield wrong(
             "Your key is blocked",
-            "If it was not stolen, ask the root to unblock it. Otherwise, join again in a new home.",
+            "If it was not stolen, ask the policy administrators to unblock it. Otherwise, join again with a "
+            "new --home directory.",
         )
     else:
         yield fine(f"The policy lists your key for {settings.name}")
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
-        yield warning("Your next key is not listed yet", "Ask the root to run quorumseal policy sign.")
+        next_step = "Ask the policy administrators to run quorumseal policy sign."
+        yield warning("The policy does not list your next key yet", next_step)
 
 
 def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
     if find_witness_name(agent.state, agent.agent_key) is None:
-        yield fine("Your agent is no witness")
+        yield fine("Your agent is not a witness")
     elif agent.home.is_running:
-        yield fine("Your agent is a witness, and runs")
+        yield fine("Your agent is a witness, and it is running")
     else:
-        yield fine("Your agent is a witness whenever you run a command")
+        yield fine("Your agent acts as a witness whenever you run a command")
 
 
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -120,11 +129,11 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     state, at = agent.state, datetime.now(UTC)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
-        yield wrong(f"The policy expired on {day_text(state.policy.expires)}", "Renew it", renew)
+        yield wrong(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)
     elif state.policy.expires - at <= RENEWAL_NOTICE:
-        yield warning(f"The policy expires on {day_text(state.policy.expires)}", "Renew it", renew)
+        yield warning(f"The policy expires on {day_text(state.policy.expires)}", "To renew it", renew)
     else:
-        yield fine(f"The policy lasts until {day_text(state.policy.expires)}")
+        yield fine(f"The policy is valid until {day_text(state.policy.expires)}")
 
 
 def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:

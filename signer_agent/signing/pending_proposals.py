@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The proposals that a member could sign.  Until they are checked, they are the coordinator's word."""
+"""Validates the policy proposals that the coordinator reports, before a signer is asked to sign them."""
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -10,10 +10,10 @@ from signer_agent.agent import Agent
 
 
 def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal]:
-    """Return those that could be the next policy, with their valid signatures alone."""
+    """Return the proposals that could become the next policy, with any invalid signatures removed."""
     state, found = agent.state, {}
     for proposal in pending.proposals:
-        if _has_made_up_root(proposal, state):
+        if _has_unsigned_root(proposal, state):
             continue
         try:
             check_valid_successor(proposal, state, agent.history)
@@ -27,8 +27,12 @@ def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal
     return list(found.values())
 
 
-def _has_made_up_root(proposal: Proposal, state: LogState) -> bool:
-    """Nobody may sign one that no member has signed, and seating its signers could take hours."""
+def _has_unsigned_root(proposal: Proposal, state: LogState) -> bool:
+    """Return whether a proposal has a new root of trust that no current policy administrator has signed.
+
+    The coordinator could have fabricated such a proposal, so it must not be offered for signing. Checking it
+    further would also allow a denial of service, because matching its signers to approvals could take hours.
+    """
     payload = proposal.root_payload
     return payload is not None and not any(
         state.root.signers_of(Envelope(payload=payload, signatures=(signature,)))

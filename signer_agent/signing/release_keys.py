@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the machines that hold release keys have received the active policy."""
+"""Checks that the computers that hold release keys have received the active policy."""
 
 from typing import Final
 
@@ -12,7 +12,7 @@ _WAIT_SECONDS: Final = 15.0
 
 
 def fetch_outdated_release_keys(agent: Agent) -> list[str]:
-    """Return the fingerprints of release keys whose machines have not confirmed the active policy."""
+    """Return the fingerprints of release keys whose holders have not confirmed the active policy."""
     if not agent.state.policy.release_keys or agent.is_air_gapped or not POLICY_RECEIPT_CHECKER.is_registered:
         return []
     keys = POLICY_RECEIPT_CHECKER.load().fetch_unconfirmed_keys(
@@ -22,7 +22,8 @@ def fetch_outdated_release_keys(agent: Agent) -> list[str]:
 
 
 def outdated_key_warning(key_fingerprint: str) -> str:
+    """Return the warning for a release key whose holder may still be using an old policy."""
     return (
-        f"The machine that holds the release key {key_fingerprint} has not confirmed the active policy. "
+        f"The computer that holds the release key {key_fingerprint} has not confirmed the active policy. "
         "Until it does, it may still trust people and keys that have been removed"
     )

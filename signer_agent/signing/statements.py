@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The one way from a draft to the log."""
+"""Checks, signs, and sends draft statements, such as requests, approvals, and rejections."""
 
 import os
 from collections.abc import Sequence
@@ -20,17 +20,20 @@ _Statement = TypeVar("_Statement", bound=Statement)
 
 
 def now() -> datetime:
-    """Return the present instant as documents write it."""
+    """Return the current time, truncated to the millisecond precision of signed documents."""
     return truncate_to_milliseconds(datetime.now(UTC))
 
 
 def attach(content: bytes) -> Attachment:
-    """Return an attachment with a fresh salt."""
+    """Wrap content in an attachment with a random salt, so that its digest does not reveal the content."""
     return Attachment.of(content, salt=os.urandom(SALT_BYTES))
 
 
 def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> None:
-    """Refuse what the coordinator would refuse, before anybody is asked or touches a key."""
+    """Raise an error if the coordinator would refuse the draft.
+
+    Commands call this function before they prompt the user or unlock a key.
+    """
     check_admissible(
         with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now()
     )
@@ -39,19 +42,20 @@ def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None)
 def sign_and_send(
     agent: Agent, draft: Statement, attachments: Sequence[Attachment] = (), *, about: Request | None = None
 ) -> LogState:
-    """Sign a draft that its signer has seen and confirmed, and return a state in which it stands."""
-    draft = replace(draft, signed_at=now())  # reading takes time, and the date is all that may change
+    """Sign and send a draft that the signer has seen and confirmed. See ``Agent.send`` for the result."""
+    # The review may have taken a while, so update the timestamp. No other field may change after the review.
+    draft = replace(draft, signed_at=now())
     check_draft(agent, draft, about=about)
     return agent.send(sign_draft(agent, draft, about=about), attachments)
 
 
 def sign_draft(agent: Agent, draft: Statement, *, about: Request | None = None) -> Envelope:
-    """Sign exactly this draft.  An approval needs the request that it is ``about``."""
+    """Sign a draft without changing it. For an approval, ``about`` must be the request being approved."""
     return sign_payload(write_payload(draft, _subjects_of(draft, about)), agent.open_signing_key())
 
 
 def with_digest(draft: _Statement, *, about: Request | None = None) -> _Statement:
-    """Return a draft as everybody will read it; refuse one that nobody could."""
+    """Serialize a draft and parse it again, which validates the draft and sets its digest."""
     subjects = _subjects_of(draft, about)
     return read_payload_about(write_payload(draft, subjects), {type(draft): subjects})
 
@@ -60,5 +64,5 @@ def _subjects_of(draft: Statement, about: Request | None) -> Sequence[Subject]:
     if not isinstance(draft, Approval):
         return NOTHING
     if about is None or about.digest != draft.request:
-        raise ValueError("an approval needs the request that it names")
+        raise ValueError("an approval requires the request that it refers to")
     return about.approval_subjects

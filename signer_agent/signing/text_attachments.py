@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a signer writes with a statement."""
+"""Validates and attaches the text that a signer adds to a statement, such as a reason or a comment."""
 
 from argparse import ArgumentTypeError
 
@@ -10,16 +10,17 @@ from signer_agent.signing.statements import attach
 
 
 def read_text(typed: str) -> str:
-    """Return a text that colleagues will see whole; an option's ``type``."""
+    """Validate text that other signers must be able to see in full. Use this as an argparse ``type``."""
     text = typed.strip()
-    if text in ("", "TEXT"):  # a pasted command has that in its place
-        raise ArgumentTypeError("say it in your own words")
+    if text in ("", "TEXT"):  # Suggested commands contain the placeholder TEXT, which users may paste as is.
+        raise ArgumentTypeError("enter your own text, which must not be empty or the placeholder TEXT")
     if len(text) > MAX_TEXT_CHARS:
-        raise ArgumentTypeError(f"write at most {MAX_TEXT_CHARS:,} characters")
-    if any(is_invisible(each) and each not in "\n\t" for each in text):
-        raise ArgumentTypeError("it has characters that no screen shows")
+        raise ArgumentTypeError(f"the text must be at most {MAX_TEXT_CHARS:,} characters long")
+    if any(is_invisible(char) and char not in "\n\t" for char in text):
+        raise ArgumentTypeError("the text must not contain invisible characters")
     return text
 
 
 def attach_text(text: str | None) -> Attachment | None:
+    """Return the text as a salted attachment, or None if there is no text."""
     return None if text is None else attach(text.encode())

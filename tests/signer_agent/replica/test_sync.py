@@ -77,8 +77,8 @@ def test_nothing_is_kept_of_pages_that_do_not_hold(laptops: AgentFactory, lie: s
 @pytest.mark.parametrize(
     ("limit", "value", "code"),
     [
-        ("MAX_SPOOLED_BYTES", 2 << 20, "log.proof"),
-        ("MAX_SPOOLED_ENTRIES", 10, "log.proof"),
+        ("MAX_BUFFERED_BYTES", 2 << 20, "log.proof"),
+        ("MAX_BUFFERED_ENTRIES", 10, "log.proof"),
         ("MAX_SLOW_SECONDS", -100, "coordinator.unreachable"),
         ("_MIN_FREE_BYTES", 1 << 60, "home.cannot_write"),
     ],
