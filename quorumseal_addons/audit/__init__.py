@@ -1,7 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The audit: one replay of the log, from which every answer follows.
+"""The audit add-on, which verifies the whole transparency log and reports on what the log contains.
 
-``source`` finds a copy of the log, the ``examination`` replays and judges it, and the ``answers`` are read
-from what that found.  The three commands show them on ``screens`` or write them into a ``pack``; ``stream``
-writes entries for other programs.
+An audit reports two kinds of problems. A *rule violation* is something that an honest coordinator never does,
+such as approving a release during its veto window. An *exception* is a permitted departure from the normal
+process, such as a break-glass release or a waived check, which an auditor will want to have explained.
+
+Every audit has three stages. ``log_source`` obtains the log from the auditor's agent, a log export, or an
+audit pack. ``log_verification`` replays the log from its first entry and detects rule violations. ``queries``
+then turns the verified log into tables.
+
+``audit check`` and ``audit query`` print the results with ``screens``. ``audit export`` writes either an
+audit pack (``pack`` and ``pack_pages``), which is a directory that can be verified offline, or a stream of
+log entries for other programs (``jsonl_export``).
 """

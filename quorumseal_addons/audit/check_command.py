@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal audit check``."""
+"""Implements ``quorumseal audit check``, which verifies the log and lists violations and exceptions."""
 
 import sys
 from argparse import ArgumentParser
@@ -20,18 +20,26 @@ from quorumseal_addons.audit.log_source import (
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.log_verification.consistency import judge_forks
+from quorumseal_addons.audit.log_verification.consistency import check_split_view_proofs
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.pack import find_defects, read_manifest
-from quorumseal_addons.audit.queries.summary import AuditSummary, find_gaps, summarise, summary_json
-from quorumseal_addons.audit.screens import CHANGED_PACK, draw_defects, draw_limits, draw_reach, draw_summary
+from quorumseal_addons.audit.pack import find_pack_differences, read_manifest
+from quorumseal_addons.audit.queries.summary import AuditSummary, find_gaps, summarize, summary_json
+from quorumseal_addons.audit.screens import (
+    CHANGED_PACK,
+    draw_coverage,
+    draw_limits,
+    draw_pack_differences,
+    draw_summary,
+)
 
 ABOUT: Final = """\
-Was any rule bent?  Replays the whole log, with every signature, and lists what
-the coordinator broke and what people lawfully bent.  Of a pack, it also makes
-every file again, and compares.
+Replay the whole log and verify every signature. Then list the coordinator's
+rule violations, and all exceptions: permitted departures from the normal
+process, such as break-glass releases. For an audit pack, also regenerate each
+file from the pack's log and compare the two versions.
 
-Exit code 0: nothing to explain; 3: something is; 7: the answer is incomplete."""
+Exit codes: 0 if nothing was found; 3 if there are rule violations, exceptions,
+or modified files; 7 if nothing was found but the audit is incomplete."""
 
 
 class Options(SourceOptions, AgainstOption):
@@ -46,42 +54,49 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     source = LogSource.of(options)
     with open_audit(source, options) as audit:
-        defects, summary = _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
-        agree = compare_with(audit, options.against)
+        differences, summary = (
+            _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
+        )
+        is_consistent = compare_with(audit, options.against)
         if summary is None or options.against:
-            summary = summarise(audit)
+            summary = summarize(audit)
         code = ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
-        code = ExitCode.REFUSED if defects or summary.count else code
+        code = ExitCode.REFUSED if differences or summary.count else code
         if options.json:
             print_json(
-                {"done": code is ExitCode.DONE, "pack_defects": defects, **summary_json(summary, audit)}
+                {"done": code is ExitCode.DONE, "pack_defects": differences, **summary_json(summary, audit)}
             )
             return code
         screen = Screen(sys.stdout)
-        if defects:
-            draw_defects(screen, defects)
+        if differences:
+            draw_pack_differences(screen, differences)
         draw_summary(screen, summary, audit, source)
-        draw_reach(screen, audit, at=datetime.now(UTC))
-    if defects:  # again: the first line has scrolled away, and the exit code is that of any exception
+        draw_coverage(screen, audit, at=datetime.now(UTC))
+    # Repeat this message, because the first line may have scrolled away and exceptions share the exit code.
+    if differences:
         screen.say(Severity.CRITICAL, CHANGED_PACK)
-    elif defects == []:
-        screen.say(Severity.PROVED, "Every file of the pack follows from its log")
-    if agree:
+    elif differences == []:
+        screen.say(Severity.PROVED, "Every file in the audit pack matches the pack's log.")
+    if is_consistent:
         others = names_text(map(shell_quote, options.against))
-        screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log")
+        screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log.")
     draw_limits(screen)
     screen.line()
-    if audit.forks:
-        against = "".join(f" --against {shell_quote(each)}" for each in options.against)
-        screen.command("Keep the proof of the fork:", source.command(f"export fork-pack{against}"))
+    if audit.split_views:
+        against = "".join(f" --against {shell_quote(path)}" for path in options.against)
+        screen.command("To save the split-view proof:", source.command(f"export split-view-pack{against}"))
     else:
-        screen.command("See all releases:", source.command("query releases"))
+        screen.command("To list all releases:", source.command("query releases"))
     return code
 
 
 def _check_pack(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary | None]:
-    """A pack is judged by its own period.  Return its summary too, unless another period is asked about."""
-    own = AuditContext(audit.replay, read_manifest(directory).period)
-    judge_forks(own, audit.replay.forks, "this copy")
-    defects, summary = find_defects(own, directory)
-    return defects, summary if own.period == audit.period else None
+    """Verify a pack's files, using the period in its manifest.
+
+    Returns:
+        The differences, and the pack's summary. The summary is None if the user asked for another period.
+    """
+    pack_audit = AuditContext(audit.replay, read_manifest(directory).period)
+    check_split_view_proofs(pack_audit, audit.replay.split_views, "this copy")
+    differences, summary = find_pack_differences(pack_audit, directory)
+    return differences, summary if pack_audit.period == audit.period else None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal audit export``."""
+"""Implements ``quorumseal audit export``, which writes an audit pack or streams log entries as JSON Lines."""
 
 import os
 import sys
@@ -25,19 +25,20 @@ from quorumseal_addons.audit.log_source import (
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.log_verification.consistency import judge_forks
+from quorumseal_addons.audit.log_verification.consistency import check_split_view_proofs
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
 from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, SizeOption, add_size_option, write_pack
 from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, verdict_of
-from quorumseal_addons.audit.screens import draw_reach
+from quorumseal_addons.audit.screens import draw_coverage
 
 ABOUT: Final = """\
-Writes an audit pack into a new directory: the whole log and, for the period, what
-people wrote and found, bundles, records, tables and pages.  Whoever has a
-trust file can check it offline.  It may name open holes: share it with care.
+Write an audit pack to a new directory. The pack contains the whole log, and the
+comments, findings, bundles, release records, tables, and web pages for the
+selected period. Anyone who has a trust file can verify it offline. A pack can
+reveal unfixed vulnerabilities, so share it with care.
 
-With --entries or --follow it writes entries as lines of JSON instead."""
+With --entries or --follow, print log entries as JSON Lines instead."""
 
 
 class Options(SourceOptions, AgainstOption, SizeOption):
@@ -51,13 +52,13 @@ class Options(SourceOptions, AgainstOption, SizeOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    what = parser.add_argument_group("a pack")
-    what.add_argument("directory", nargs="?", metavar="DIRECTORY", help="where to write it")
-    what.add_argument("--sample", metavar="SEED", help="add a sample, drawn by this seed")
-    lines = parser.add_argument_group("lines of JSON")
-    lines.add_argument("--entries", action="store_true", help="write what there is")
-    lines.add_argument("--follow", action="store_true", help="and then each new entry, until interrupted")
-    lines.add_argument("--position", type=_read_position, default=0, metavar="N", help="begin at this one")
+    pack = parser.add_argument_group("audit pack")
+    pack.add_argument("directory", nargs="?", metavar="DIRECTORY", help="the directory to create")
+    pack.add_argument("--sample", metavar="SEED", help="add a sample of releases, selected with this seed")
+    lines = parser.add_argument_group("JSON Lines")
+    lines.add_argument("--entries", action="store_true", help="print the existing log entries")
+    lines.add_argument("--follow", action="store_true", help="also print new entries until interrupted")
+    lines.add_argument("--position", type=_read_position, default=0, metavar="N", help="start at entry N")
     add_size_option(parser)
     add_against_option(parser)
     add_source_options(parser, as_option=True)
@@ -65,40 +66,40 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def _read_position(text: str) -> int:
     if not (text.isascii() and text.isdigit() and len(text) < 16):
-        raise ArgumentTypeError("write a number, such as 0")
+        raise ArgumentTypeError("expected a non-negative integer, such as 0")
     return int(text)
 
 
 def run(options: Options) -> int:
     source, wants_lines = LogSource.of(options), options.entries or options.follow
     if wants_lines == (options.directory is not None):
-        reason = "audit export writes either a pack or lines of JSON"
-        raise UserFacingError(
-            "usage.arguments", reason, "Name a new directory, or add --entries or --follow."
-        )
+        reason = "audit export writes either an audit pack or JSON Lines"
+        next_step = "Specify either a new directory, or --entries or --follow."
+        raise UserFacingError("usage.arguments", reason, next_step)
     if options.directory is None:
         return _stream(source, options)
     directory = options.directory
     if os.path.lexists(directory):
-        raise UserFacingError(
-            "usage.file", f"{shell_quote(directory)} exists already", "Name a new directory."
-        )
+        reason = f"{shell_quote(directory)} already exists"
+        raise UserFacingError("usage.file", reason, "Specify a directory that does not exist yet.")
     seed = options.sample
     if seed is not None and not seed.isprintable():
-        raise UserFacingError("usage.arguments", "A seed is one line of text", "Write it plainly.")
+        reason = "The seed contains unprintable characters"
+        raise UserFacingError("usage.arguments", reason, "Give --sample a single line of plain text.")
     with open_audit(source, options) as audit:
         compare_with(audit, options.against)
-        # Whoever checks a pack has only the pack, so it says nothing that rests on other files, or on today.
+        # A pack must be reproducible from its own contents. Use a fresh context, so that nothing in the pack
+        # depends on the --against files or on the current state of the agent.
         packed = AuditContext(audit.replay, audit.period, audit.fetch)
-        judge_forks(packed, audit.forks.values(), "this copy")
+        check_split_view_proofs(packed, audit.split_views.values(), "this copy")
         summary = _write(
             packed, None if seed is None else SampleSpec(seed=seed, size=options.size), directory
         )
-        packed.doubts += audit.doubts
-        packed.doubts += [
-            f"Not in the pack: {violation.says}"
-            for violation in audit.breaches
-            if violation not in packed.breaches
+        packed.gaps += audit.gaps
+        packed.gaps += [
+            f"Not included in the pack: {violation.says}"
+            for violation in audit.violations
+            if violation not in packed.violations
         ]
         if options.json:
             print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
@@ -109,8 +110,9 @@ def run(options: Options) -> int:
 
 def _stream(source: LogSource, options: Options) -> int:
     if source.period.since or source.period.until or (options.follow and source.copy):
-        reason = "Entries go by position and not by time, and a file cannot be followed"
-        raise UserFacingError("usage.arguments", reason, "Use --position; or --entries with a file.")
+        reason = "Log entries cannot be selected by date, and --follow does not work with a file"
+        next_step = "Use --position instead of --since or --until. To read a file, use --entries."
+        raise UserFacingError("usage.arguments", reason, next_step)
     position: int = options.position
     if options.follow:
         with open_host(options) as host:
@@ -127,44 +129,38 @@ def _stream(source: LogSource, options: Options) -> int:
 
 
 def _check_position(position: int, size: int) -> None:
-    """Whoever goes on from beyond the end has seen entries that this log lacks, and must not hear silence."""
+    """Reject a position past the end of the log, which suggests that the caller saw entries missing here."""
     if position > size:
-        reason = f"This log ends at position {size - 1}, so it cannot go on at {position}"
-        next_step = "Check the number. If you were given later entries, this copy is old or another history."
+        reason = f"Cannot start at position {position} because this log ends at position {size - 1}"
+        next_step = "Check --position. If it is correct, this copy is outdated or has a different history."
         raise UserFacingError("usage.arguments", reason, next_step)
 
 
 def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> AuditSummary:
-    """The pack appears whole or not at all, and only its owner can read it."""
+    """Write the pack atomically, in a directory that only its owner can read."""
     try:
         with TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts:
             (draft := Path(drafts, "pack")).mkdir(mode=0o700)
             summary = write_pack(audit, sample, draft)
             draft.rename(directory)
     except OSError as error:
-        reason = f"{shell_quote(directory)} cannot be written: {error.strerror}"
-        raise UserFacingError(
-            "usage.file", reason, "Check that you may write there, and have room."
-        ) from None
+        reason = f"Cannot write {shell_quote(directory)}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Check the permissions and free disk space.") from None
     return summary
 
 
 def _draw(
     screen: Screen, summary: AuditSummary, audit: AuditContext, directory: str, source: LogSource
 ) -> None:
-    screen.say(
-        Severity.FACT,
-        f"Wrote {shell_quote(directory)}: {count_text(summary.releases, 'release')} {audit.period.text}",
-    )
+    releases = f"{count_text(summary.releases, 'release')} {audit.period.text}"
+    screen.say(Severity.FACT, f"Wrote the audit pack {shell_quote(directory)}, which covers {releases}.")
     screen.say(*verdict_of(summary, audit))
-    if audit.forks:
-        screen.say(
-            Severity.CRITICAL,
-            f"{shell_quote(str(Path(directory, FORKS)))} proves a fork to anybody with a copy of the log",
-        )
-    draw_reach(screen, audit, at=datetime.now(UTC))
+    if audit.split_views:
+        proof = shell_quote(str(Path(directory, FORKS)))
+        screen.say(Severity.CRITICAL, f"{proof} proves a split view to anyone who has a copy of the log.")
+    draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
     if (start := Path(directory, PAGES, "index.html")).exists():
-        screen.command("Read it in a browser:", shell_quote(str(start)))
+        screen.command("To read the pack, open this file in a browser:", shell_quote(str(start)))
     own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
-    screen.command("Check it; others add their own --trust:", own.command("check"))
+    screen.command("To verify the pack (other people must add their own --trust):", own.command("check"))

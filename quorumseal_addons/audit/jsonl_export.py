@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Entries as lines of JSON, for other programs.  A reader goes on at the last position plus one."""
+"""Prints log entries as JSON Lines for other programs, such as a SIEM.
+
+Each line contains the entry's position. To resume, a consumer passes the last position plus one.
+"""
 
 import json
 import sys
@@ -23,40 +26,40 @@ from quorumseal.terminal.screen import Screen
 from quorumseal_addons.audit.log_verification.formatting import find_request, request_of, statement_noun
 
 _WAIT_SECONDS: Final = 30
-_SECONDS_BETWEEN_TRIES: Final = 2
+_RETRY_SECONDS: Final = 2
 
 
 def follow_log(host: AgentHost, position: int) -> None:
-    """Write entries until interrupted.  A coordinator that is away is waited for; one that lies ends it."""
-    wait, is_away = 0, False
+    """Print entries until interrupted. Retry while the coordinator is unreachable, and raise other errors."""
+    wait, is_unreachable = 0, False
     while True:
         try:
             with host.log(wait_seconds=wait) as (_, history):
                 position = write_entries(host.entries(position), position, history)
-            wait, is_away = _WAIT_SECONDS, False
+            wait, is_unreachable = _WAIT_SECONDS, False
         except QuorumsealError as error:
             if error.code != "coordinator.unreachable":
                 raise
-            if not is_away:
-                Screen(sys.stderr).say(Severity.UNKNOWN, "The coordinator does not answer. Trying on.")
-            is_away = True
-            time.sleep(_SECONDS_BETWEEN_TRIES)
+            if not is_unreachable:
+                Screen(sys.stderr).say(Severity.UNKNOWN, "The coordinator is not responding. Retrying.")
+            is_unreachable = True
+            time.sleep(_RETRY_SECONDS)
 
 
 def write_entries(entries: Iterable[bytes], position: int, history: LogHistory) -> int:
-    """Write a line for each, and return the next position."""
+    """Print one line for each entry, numbered from ``position``, and return the next position."""
     for data in entries:
         entry = read_entry(data)
-        said = _find_statement(entry, position, history)
+        statement = _find_statement(entry, position, history)
         has_ended = entry.type in (EntryType.COMMIT, EntryType.ABORT)
-        about = request_of(said) if said else None
+        about = request_of(statement) if statement else None
         request = find_request(entry.ceremony if has_ended else about, history)
         line = {
             "position": position,
             "at": entry.at,
             "type": entry.type,
-            "statement": statement_noun(said) if said else None,
-            "signer": said.signer if said else None,
+            "statement": statement_noun(statement) if statement else None,
+            "signer": statement.signer if statement else None,
             "ending": ending_of(entry) if has_ended else None,
             "action": request.action if request else None,
             "product": request.product if request else None,
@@ -71,10 +74,15 @@ def write_entries(entries: Iterable[bytes], position: int, history: LogHistory) 
 
 
 def _find_statement(entry: Entry, position: int, history: LogHistory) -> Statement | None:
-    """Return only one that counts where it stands: a note may be forged, or hold a parked decision."""
+    """Return the statement in an entry, but only if the rules accepted the statement at this position.
+
+    A note entry can contain a forged statement, or a real decision, which has no effect inside a note.
+    """
     with suppress(QuorumsealError):
         if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
-            said = read_statement(read_body(entry, Envelope).payload)
-            if any(stored.position == position for stored in history.find(index_keys.statement(said.digest))):
-                return said
+            statement = read_statement(read_body(entry, Envelope).payload)
+            if any(
+                stored.position == position for stored in history.find(index_keys.statement(statement.digest))
+            ):
+                return statement
     return None

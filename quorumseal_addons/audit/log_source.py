@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where an audit gets its log: from the auditor's own agent, or from a file with a trust file."""
+"""Opens the log to audit, which comes from the auditor's own agent, a log export, or an audit pack."""
 
 from argparse import ArgumentParser
 from collections.abc import Iterable, Iterator, Sequence
@@ -15,12 +15,16 @@ from quorumseal.frozen import Frozen, instant_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
-from quorumseal_addons.audit.log_verification.consistency import compare_copy, compare_document, judge_forks
+from quorumseal_addons.audit.log_verification.consistency import (
+    check_split_view_proofs,
+    compare_copy,
+    compare_document,
+)
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
 from quorumseal_addons.audit.log_verification.period import Period, PeriodOptions, add_period_options
 from quorumseal_addons.audit.log_verification.replay import Replay
-from quorumseal_addons.audit.log_verification.temporary_store import open_scratch
+from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.audit.pack import read_manifest, read_pack
 
 
@@ -32,43 +36,51 @@ class SourceOptions(AgentOptions, PeriodOptions):
 
 
 class LogSource(Frozen):
-    """What the options say about the log and the period."""
+    """The log, trust file, and period that the command-line options select."""
 
     copy: str | None
-    """A pack or a transfer file; None for the agent's replica."""
+    """The path of an audit pack or a log export, or None to use the agent's replica."""
     trust: str | None
     home: str | None
     period: Period
 
     @classmethod
     def of(cls, options: SourceOptions) -> "LogSource":
+        """Validate the options and convert them to a ``LogSource``."""
         period = Period(since=options.since, until=options.until)
         if period.since and period.until and period.until <= period.since:
-            raise UserFacingError(
-                "usage.arguments", "That period ends before it begins", "Swap the two dates."
-            )
+            reason = "The --until date is not after the --since date"
+            raise UserFacingError("usage.arguments", reason, "Correct or swap the two dates.")
         return cls(copy=options.copy, trust=options.trust, home=options.home, period=period)
 
     @property
     def is_pack(self) -> bool:
         return self.copy is not None and Path(self.copy).is_dir()
 
-    def command(self, words: str) -> str:
-        """Return another audit command about the same log and period."""
+    def command(self, arguments: str) -> str:
+        """Return a pasteable ``quorumseal audit`` command for the same log and period."""
         times = {"--since": self.period.since, "--until": self.period.until}
-        options = {"" if words == "check" else "--log": self.copy, "--trust": self.trust, "--home": self.home}
+        options = {
+            "" if arguments == "check" else "--log": self.copy,
+            "--trust": self.trust,
+            "--home": self.home,
+        }
         options |= {name: instant_text(at) for name, at in times.items() if at}
         given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
-        return " ".join(["quorumseal audit", words, *given])
+        return " ".join(["quorumseal audit", arguments, *given])
 
 
 def add_source_options(parser: ArgumentParser, *, as_option: bool) -> None:
-    about = "a pack, or a file of fetch --log (default: your agent's replica)"
+    """Add the options that select a log and a period.
+
+    If ``as_option`` is true, the log's path is given with ``--log`` instead of as a positional argument.
+    """
+    about = "an audit pack, or a log export from fetch --log (default: your agent's copy of the log)"
     if as_option:
         parser.add_argument("--log", dest="copy", metavar="COPY", help=about)
     else:
         parser.add_argument("copy", nargs="?", metavar="COPY", help=about)
-    parser.add_argument("--trust", metavar="FILE", help="the trust file; it must not have come with the copy")
+    parser.add_argument("--trust", metavar="FILE", help="a trust file that you got separately from the log")
     add_period_options(parser)
     add_host_options(parser)
 
@@ -80,37 +92,50 @@ class AgainstOption:
 
 
 def add_against_option(parser: ArgumentParser) -> None:
-    about = "compare with another's pack, copy, bundle, status file or proof of a fork"
+    """Add ``--against``, which compares the log with files that other people received."""
+    about = "compare the log with someone else's pack, log export, bundle, status file, or split-view proof"
     parser.add_argument("--against", action="append", default=[], metavar="FILE", help=about)
 
 
 @contextmanager
 def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditContext]:
+    """Replay and verify the selected log, and yield the context that queries use.
+
+    Raises:
+        UserFacingError: The log is invalid, or it does not contain the trusted root.
+    """
     with ExitStack() as stack:
         if source.copy is None:
             host = stack.enter_context(open_host(options))
             pinned = read_trust_file(source.trust).root if source.trust else host.pinned
-            trouble = _catch_up(host)
-            replay = stack.enter_context(_replay(host.copy(), "Your replica", pinned))
+            sync_error = _try_sync(host)
+            replay = stack.enter_context(_replay(host.copy(), "Your copy of the log", pinned))
             audit = AuditContext(
-                replay, source.period, None if trouble else host.attachments, is_partial=trouble is not None
+                replay,
+                source.period,
+                None if sync_error else host.attachments,
+                is_partial=sync_error is not None,
             )
-            if trouble is not None:
-                _record_trouble(audit, trouble)
+            if sync_error is not None:
+                _record_sync_error(audit, sync_error)
         else:
-            pinned = _find_pin(source, options)
+            pinned = _find_pinned_root(source, options)
             packed = read_manifest(source.copy).period if source.is_pack else Period()
             period = Period(
                 since=source.period.since or packed.since, until=source.period.until or packed.until
             )
             replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
             audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
-        judge_forks(audit, audit.replay.forks, "this copy")
+        check_split_view_proofs(audit, audit.replay.split_views, "this copy")
         yield audit
 
 
-def _catch_up(host: AgentHost) -> QuorumsealError | None:
-    """Return why the replica has not got what is new.  It is audited all the same: it may hold the proof."""
+def _try_sync(host: AgentHost) -> QuorumsealError | None:
+    """Update the agent's replica, and return the error if that fails.
+
+    An outdated replica is still audited, because it may contain proof of the coordinator's misbehavior. The
+    error is raised only if the replica cannot be read either.
+    """
     try:
         with host.log():
             return None
@@ -122,26 +147,26 @@ def _catch_up(host: AgentHost) -> QuorumsealError | None:
         return error
 
 
-def _record_trouble(audit: AuditContext, trouble: QuorumsealError) -> None:
-    reason = trouble.reason if isinstance(trouble, UserFacingError) else "It was refused"
-    if exit_code_of(trouble.code) is ExitCode.USAGE:
-        raise trouble
-    says = f"Your agent could not read what is new. {reason} [{trouble.code}]"
-    if trouble.code in ("log.behind", "log.broken", "log.proof"):
-        audit.breaches.append(Violation(at=audit.at, code="unreadable", says=says))
+def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None:
+    reason = sync_error.reason if isinstance(sync_error, UserFacingError) else "The update was refused"
+    if exit_code_of(sync_error.code) is ExitCode.USAGE:
+        raise sync_error
+    says = f"Your agent could not update its copy of the log. {reason} [{sync_error.code}]"
+    if sync_error.code in ("log.behind", "log.broken", "log.proof"):
+        audit.violations.append(Violation(at=audit.at, code="unreadable", says=says))
     else:
-        audit.doubts.append(says)
+        audit.gaps.append(says)
 
 
-def _find_pin(source: LogSource, options: SourceOptions) -> str:
+def _find_pinned_root(source: LogSource, options: SourceOptions) -> str:
     if source.trust is not None:
         return read_trust_file(source.trust).root
     try:
         with open_host(options) as host:
             return host.pinned
     except QuorumsealError:
-        reason = "Anybody can make a log that looks right, so only a trust file says whose this is"
-        next_step = "Add --trust FILE, with one that you got in another way than the copy."
+        reason = "No trust file was specified. Anyone can fabricate a log, so the audit requires one"
+        next_step = "Add --trust FILE, using a trust file that you obtained separately from the log."
         raise UserFacingError("usage.arguments", reason, next_step) from None
 
 
@@ -151,26 +176,29 @@ def _read(path: str) -> Iterator[Item]:
 
 @contextmanager
 def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
-    with open_scratch() as store:
+    with open_temporary_store() as store:
         try:
             replay = Replay(items, store, at=datetime.now(UTC))
         except UserFacingError:
             raise
         except QuorumsealError as error:
-            reason = f"{name} holds no log that an agent would have kept: it was changed, or made up"
-            clock = "Check this machine's clock. " if error.code == "log.time" else ""
+            reason = f"{name} does not contain a valid log, so it was modified or fabricated"
+            clock = "Check this computer's clock. " if error.code == "log.time" else ""
             raise UserFacingError(error.code, reason, f"{clock}Ask another member for a copy.") from None
         if pinned not in replay.state.signed.root_digests:
-            reason = f"{name} is of another organization, or ends before the root that you trust"
-            raise UserFacingError(
-                "root.not_pinned", reason, "Check the trust file, and ask for a newer copy."
-            )
+            reason = f"{name} belongs to another organization, or is older than the root in your trust file"
+            next_step = "Check that you have the right trust file, and ask for a newer copy of the log."
+            raise UserFacingError("root.not_pinned", reason, next_step)
         yield replay
 
 
 def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
-    """Return whether there were any, and all of them agree with this log."""
-    before = len(audit.breaches), len(audit.doubts)
+    """Compare the log with other people's files, and add any violations or gaps to the audit.
+
+    Returns:
+        True if at least one file was given and all of the files are consistent with the log.
+    """
+    before = len(audit.violations), len(audit.gaps)
     for path in paths:
         name = shell_quote(path)
         if not Path(path).is_dir() and not is_transfer_file(path):
@@ -179,7 +207,9 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
             with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:
                 compare_copy(audit, AuditContext(other, audit.period), name)
         elif any(isinstance(item, SplitViewProof) for item in _read(path)):
-            judge_forks(audit, (item for item in _read(path) if isinstance(item, SplitViewProof)), name)
+            check_split_view_proofs(
+                audit, (item for item in _read(path) if isinstance(item, SplitViewProof)), name
+            )
         else:
-            audit.doubts.append(f"{name} holds nothing to compare")
-    return bool(paths) and not audit.forks and before == (len(audit.breaches), len(audit.doubts))
+            audit.gaps.append(f"{name} contains nothing to compare")
+    return bool(paths) and not audit.split_views and before == (len(audit.violations), len(audit.gaps))

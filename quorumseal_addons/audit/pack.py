@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An audit pack is a directory: the log, and what follows from it for one period.
+"""Writes and verifies audit packs.
 
-Nobody signs it.  To check one is to make it again from its own log, and to compare every byte.
+An audit pack is a directory that contains the whole log and the reports for one period. The pack itself is
+not signed. Instead, its files are a deterministic function of its log, its attachments, and its manifest, so
+a pack is verified by regenerating it and comparing every byte.
 """
 
 import hashlib
@@ -27,8 +29,8 @@ from quorumseal.wire.transfer_files import Item, read_transfer_file, write_trans
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
-from quorumseal_addons.audit.pack_pages import PackPageWriter, find_drawn_pages
-from quorumseal_addons.audit.queries.catalog import QUESTIONS, SAMPLE
+from quorumseal_addons.audit.pack_pages import PackPageWriter, find_page_writer
+from quorumseal_addons.audit.queries.catalog import QUERIES, SAMPLE
 from quorumseal_addons.audit.queries.releases_report import (
     describe_release,
     draw_sample,
@@ -36,7 +38,12 @@ from quorumseal_addons.audit.queries.releases_report import (
     releases_in,
 )
 from quorumseal_addons.audit.queries.rows import AuditRow, write_csv
-from quorumseal_addons.audit.queries.summary import AuditSummary, ask_headed, summarise, summary_json
+from quorumseal_addons.audit.queries.summary import (
+    AuditSummary,
+    run_exception_queries,
+    summarize,
+    summary_json,
+)
 
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
@@ -44,25 +51,25 @@ LOG: Final = "log.transfer"
 FORKS: Final = "forks.transfer"
 PAGES: Final = "pages"
 MAX_SAMPLE_SIZE: Final = 10_000
-_MAX_STRANGE_FILES: Final = 100
+_MAX_UNEXPECTED_FILES: Final = 100
 
 
 class SampleSpec(JsonObject):
-    """How a sample is drawn."""
+    """The seed and size that select a reproducible sample of releases."""
 
     seed: str
     size: Annotated[int, Bounds(1, MAX_SAMPLE_SIZE)]
 
 
 class PackManifest(Document):
-    """All that its maker chose.  The rest follows from the log."""
+    """The options that a pack was exported with, which are needed to regenerate the pack."""
 
     TYPE = "https://quorumseal.dev/audit-pack/v1"
 
     period: Inline[Period]
     sample: SampleSpec | None = None
     pages: bool | None = None
-    """Whether its maker had the add-on that draws them."""
+    """True if the pack contains web pages, which requires the dashboard add-on."""
 
 
 class SizeOption:
@@ -72,25 +79,27 @@ class SizeOption:
 
 
 def add_size_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="of a sample (default: 5)")
+    """Add the ``--size`` option, which sets the number of releases in a sample."""
+    parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="sample size (default: 5)")
 
 
 def _read_size(text: str) -> int:
     if not (text.isascii() and text.isdigit() and 1 <= int(text[:9]) <= MAX_SAMPLE_SIZE):
-        raise ArgumentTypeError(f"write a number from 1 to {MAX_SAMPLE_SIZE}")
+        raise ArgumentTypeError(f"expected a number from 1 to {MAX_SAMPLE_SIZE}")
     return int(text[:9])
 
 
 def read_manifest(directory: str) -> PackManifest:
+    """Read a pack's manifest, or raise ``UserFacingError`` if the directory is not a supported pack."""
     try:
         return read_file(read_bytes(str(Path(directory, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
     except QuorumsealError:
-        reason = f"{shell_quote(directory)} is no audit pack of this version: its {MANIFEST} cannot be read"
-        raise UserFacingError("pack.unknown", reason, "Name the directory that audit export wrote.") from None
+        reason = f"{shell_quote(directory)} is not a supported audit pack: its {MANIFEST} cannot be read"
+        raise UserFacingError("pack.unknown", reason, "Specify a directory from audit export.") from None
 
 
 def read_pack(directory: str) -> Iterator[Item]:
-    """Yield its log, attachments and proofs of forks, unverified."""
+    """Yield a pack's log pages, attachments, and split-view proofs, without verifying them."""
     yield from read_transfer_file(str(Path(directory, LOG)))
     if os.path.lexists(forks := Path(directory, FORKS)):
         yield from read_transfer_file(str(forks))
@@ -99,42 +108,49 @@ def read_pack(directory: str) -> Iterator[Item]:
 def write_pack(
     audit: AuditContext, sample: SampleSpec | None, directory: Path, *, with_pages: bool = True
 ) -> AuditSummary:
-    """Fill an empty directory.  The audit must have been asked nothing, or the pack gets more attachments."""
-    answered = ask_headed(audit)
-    summary = summarise(audit, answered)
-    pages = find_drawn_pages(audit, directory / PAGES) if with_pages else None
+    """Write an audit pack into an empty directory, and return its summary.
+
+    No queries may have been run on ``audit`` before. Otherwise, the pack would include the attachments that
+    those queries used, and it could not be reproduced.
+    """
+    results = run_exception_queries(audit)
+    summary = summarize(audit, results)
+    pages = find_page_writer(audit, directory / PAGES) if with_pages else None
     manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
     _write(directory / MANIFEST, [write_file(manifest).decode()])
     _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
     known = {
-        **answered,
+        **results,
         "releases": _write_records(audit, directory / "records.jsonl", summary.releases, pages),
     }
-    for name, (topic, answer) in QUESTIONS.items():
-        rows = known[name] if name in known else answer(audit)
-        _write(directory / "tables" / f"{name}.csv", write_csv(topic.columns.split(), rows))
+    for name, (query, run_query) in QUERIES.items():
+        rows = known[name] if name in known else run_query(audit)
+        _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
     if pages is not None:
         pages.finish(summary)
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
-    for ceremony_state in audit.committed(audit.cases(index_keys.COMMITS)):
+    for ceremony_state in audit.committed(audit.ceremonies(index_keys.COMMITS)):
         if ceremony_state.is_witnessed:
-            # Two bundles of one version have one name, and ``verify`` goes by that.
+            # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
+            # put each bundle in its own directory instead of renaming it.
             bundle = write_file(make_bundle(ceremony_state, audit.store, audit.trees.prove))
-            _write(
-                directory / "bundles" / str(ceremony_state.chain[-1].position) / bundle_name(ceremony_state),
-                [bundle.decode()],
-            )
-    for mention in audit.store.mentions():
-        if mention.content is AttachmentKind.EVIDENCE and mention.digest and audit.period.has(mention.at):
-            for digest, attachment in audit.attachments([mention.digest]).items():
-                # The name that the requester gave it is hostile, so it is no file's name.
+            parent = directory / "bundles" / str(ceremony_state.chain[-1].position)
+            _write(parent / bundle_name(ceremony_state), [bundle.decode()])
+    for reference in audit.store.references():
+        if (
+            reference.content is AttachmentKind.EVIDENCE
+            and reference.digest
+            and audit.period.has(reference.at)
+        ):
+            for digest, attachment in audit.attachments([reference.digest]).items():
+                # Name the file by its digest, because the requester's file name could allow path traversal.
                 (directory / "evidence").mkdir(exist_ok=True)
                 (directory / "evidence" / digest.partition(":")[2]).write_bytes(attachment.content)
     write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
-    if audit.forks:
-        write_transfer_file(str(directory / FORKS), audit.forks.values())
+    if audit.split_views:
+        write_transfer_file(str(directory / FORKS), audit.split_views.values())
     sums = [f"{_hash(directory / name)}  {name}\n" for name in sorted(_list_files(directory))]
     _write(directory / CHECKSUMS, sums)
     return summary
@@ -143,7 +159,7 @@ def write_pack(
 def _write_records(
     audit: AuditContext, path: Path, total: int, pages: PackPageWriter | None
 ) -> Iterator[AuditRow]:
-    """Yield the row of each release as its record is written, so that no record is made twice."""
+    """Write each release's record and yield its table row, so that each record is built only once."""
     show = count_meter("Writing records")
     with _create(path) as file:
         for done, release in enumerate(releases_in(audit), 1):
@@ -165,32 +181,36 @@ def _create(path: Path) -> TextIO:
     return path.open("x", encoding="utf-8", newline="")
 
 
-def find_defects(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary]:
-    """Return what is wrong with the pack from which this audit was replayed, and its true summary."""
+def find_pack_differences(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary]:
+    """Regenerate the pack that ``audit`` was loaded from, and compare the result with the pack's files.
+
+    Returns:
+        A message for each missing, unexpected, or modified file, and the regenerated summary.
+    """
     with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
-        true, given = Path(scratch), Path(directory)
+        rebuilt, given = Path(scratch), Path(directory)
         manifest = read_manifest(directory)
-        summary = write_pack(audit, manifest.sample, true, with_pages=bool(manifest.pages))
-        if manifest.pages and not (true / PAGES).exists():
-            reason = (
-                f"{shell_quote(directory)} has pages, which this installation cannot draw and so cannot check"
-            )
-            raise UserFacingError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
-        expected = sorted(_list_files(true))
+        summary = write_pack(audit, manifest.sample, rebuilt, with_pages=bool(manifest.pages))
+        if manifest.pages and not (rebuilt / PAGES).exists():
+            reason = f"Cannot verify the web pages in {shell_quote(directory)} without the dashboard add-on"
+            raise UserFacingError("pack.unknown", reason, "Install Quorumseal with the dashboard add-on.")
+        expected = sorted(_list_files(rebuilt))
         known = set(expected)
-        strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)
-        defects = [f"{shell_quote(name)} does not belong in it" for name in sorted(strange)]
+        unexpected = islice((name for name in _list_files(given) if name not in known), _MAX_UNEXPECTED_FILES)
+        differences = [f"{shell_quote(name)} does not belong in the pack" for name in sorted(unexpected)]
         for name in expected:
             path = given / name
             if path.is_symlink() or not path.is_file():
-                defects.append(f"{name} is missing")
-            elif path.stat().st_size != (true / name).stat().st_size or _hash(path) != _hash(true / name):
-                defects.append(f"{name} does not say what follows from the log")
-    return defects, summary
+                differences.append(f"{name} is missing")
+            elif path.stat().st_size != (rebuilt / name).stat().st_size or _hash(path) != _hash(
+                rebuilt / name
+            ):
+                differences.append(f"{name} does not match the log")
+    return differences, summary
 
 
 def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:
-    """Yield all but real directories, as deep as a pack goes."""
+    """Yield the relative paths of a pack's files, without following links or descending below ``depth``."""
     for path in directory.iterdir():
         if depth and path.is_dir() and not path.is_symlink():
             yield from (f"{path.name}/{file}" for file in _list_files(path, depth - 1))

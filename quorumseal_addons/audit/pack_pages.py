@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages of a pack.  Another add-on draws them; without it, a pack has none."""
+"""Adds static web pages to an audit pack, if the dashboard add-on is installed to render them."""
 
 from pathlib import Path
 
 from quorumseal.record.record import ReleaseRecord
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.queries.catalog import QUESTIONS
+from quorumseal_addons.audit.queries.catalog import QUERIES
 from quorumseal_addons.audit.queries.summary import LIMITS, AuditSummary, find_gaps, verdict_of
 
 
 class PackPageWriter:
-    """Writes them into one directory."""
+    """Writes the web pages of an audit pack into one directory."""
 
     def __init__(self, audit: AuditContext, directory: Path) -> None:
         from quorumseal_addons.dashboard.static_export import AuditNote, PackPages
@@ -20,13 +20,15 @@ class PackPageWriter:
         directory.mkdir()
 
     def add(self, record: ReleaseRecord) -> None:
+        """Write the page for one release."""
         name, content = self._pages.draw_release(record)
         (self._directory / name).write_bytes(content)
 
     def finish(self, summary: AuditSummary) -> None:
+        """Write the summary page and all other remaining files, after the last release has been added."""
         audit = self._audit
         notes = {
-            QUESTIONS[name][0].heading: [
+            QUERIES[name][0].heading: [
                 self._note(
                     at=row.at,
                     mark=row.mark,
@@ -37,7 +39,7 @@ class PackPageWriter:
                 )
                 for row in rows
             ]
-            for name, rows in summary.to_explain.items()
+            for name, rows in summary.exceptions.items()
         }
         verdict, gaps = verdict_of(summary, audit), find_gaps(audit)
         for name, content in self._pages.draw_rest(
@@ -46,8 +48,9 @@ class PackPageWriter:
             (self._directory / name).write_bytes(content)
 
 
-def find_drawn_pages(audit: AuditContext, directory: Path) -> PackPageWriter | None:
+def find_page_writer(audit: AuditContext, directory: Path) -> PackPageWriter | None:
+    """Return a writer for a pack's web pages, or None if they cannot be rendered."""
     try:
         return PackPageWriter(audit, directory)
-    except ModuleNotFoundError:  # that add-on, or its library for templates
+    except ModuleNotFoundError:  # The dashboard add-on or its template library is not installed.
         return None

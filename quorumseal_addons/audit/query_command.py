@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal audit query``."""
+"""Implements ``quorumseal audit query``, which prints one report from the verified log."""
 
 import sys
 from argparse import ArgumentParser
@@ -14,85 +14,83 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal_addons.audit.log_source import LogSource, SourceOptions, add_source_options, open_audit
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.pack import SizeOption, add_size_option
-from quorumseal_addons.audit.queries.catalog import QUESTIONS, SAMPLE, SIGNED
+from quorumseal_addons.audit.queries.catalog import QUERIES, SAMPLE, SIGNED
 from quorumseal_addons.audit.queries.keys_report import list_signed
 from quorumseal_addons.audit.queries.releases_report import draw_sample
 from quorumseal_addons.audit.queries.rows import AuditRow, write_csv
-from quorumseal_addons.audit.queries.summary import find_gaps, reach_json
-from quorumseal_addons.audit.screens import draw_reach, draw_rows
+from quorumseal_addons.audit.queries.summary import coverage_json, find_gaps
+from quorumseal_addons.audit.screens import draw_coverage, draw_rows
 
-_TOPICS: Final = {name: topic for name, (topic, _) in QUESTIONS.items()} | {
+_QUERIES: Final = {name: query for name, (query, _) in QUERIES.items()} | {
     "signed": SIGNED,
     "sample": SAMPLE,
 }
-_WORDS: Final = {"signed": "NAME", "sample": "SEED"}
+_ARGUMENT_NAMES: Final = {"signed": "NAME", "sample": "SEED"}
 
-ABOUT: Final = "Answers one question from the replayed log.\n\n" + "\n".join(
-    f"  {name + ' ' + _WORDS.get(name, ''):14}{topic.asks}" for name, topic in _TOPICS.items()
+ABOUT: Final = "Verify the log, and then run one of these queries:\n\n" + "\n".join(
+    f"  {name + ' ' + _ARGUMENT_NAMES.get(name, ''):14}{query.description}"
+    for name, query in _QUERIES.items()
 )
 
 
 class Options(SourceOptions, SizeOption):
     """The options of ``quorumseal audit query``."""
 
-    question: str
-    word: str | None
+    query: str
+    argument: str | None
     csv: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("question", choices=_TOPICS, metavar="QUESTION", help="one of those above")
-    parser.add_argument("word", nargs="?", metavar="WORD", help="a name or a key's fingerprint; or a seed")
-    parser.add_argument("--csv", action="store_true", help="write the answer for a spreadsheet")
+    parser.add_argument("query", choices=_QUERIES, metavar="QUERY", help="one of the queries listed above")
+    parser.add_argument("argument", nargs="?", metavar="VALUE", help="a signer, key fingerprint, or seed")
+    parser.add_argument("--csv", action="store_true", help="print the results as CSV")
     add_size_option(parser)
     add_source_options(parser, as_option=True)
 
 
 def run(options: Options) -> int:
-    question, word, source = options.question, options.word, LogSource.of(options)
-    if (word is None) == (question in _WORDS):
-        reason = f"audit query {question} " + (
-            f"needs a {_WORDS[question]}" if word is None else "takes no more"
-        )
-        raise UserFacingError("usage.arguments", reason, "See:", command="quorumseal audit query --help")
+    name, argument, source = options.query, options.argument, LogSource.of(options)
+    if (argument is None) == (name in _ARGUMENT_NAMES):
+        problem = f"requires a {_ARGUMENT_NAMES[name]}" if argument is None else "does not take an argument"
+        reason, command = f"audit query {name} {problem}", "quorumseal audit query --help"
+        raise UserFacingError("usage.arguments", reason, "To list the queries:", command=command)
     if options.csv and options.json:
-        raise UserFacingError("usage.arguments", "An answer cannot be both CSV and JSON", "Choose one.")
-    topic = _TOPICS[question]
+        raise UserFacingError("usage.arguments", "--csv and --json cannot be combined", "Remove one of them.")
+    query = _QUERIES[name]
     with open_audit(source, options) as audit:
-        rows = _answer(audit, question, word or "", options.size)
+        rows = _run_query(audit, name, argument or "", options.size)
         if options.json:
             listed = [row.to_json() for row in rows]
-            print_json({"question": question, **reach_json(audit), "count": len(listed), "rows": listed})
+            print_json({"question": name, **coverage_json(audit), "count": len(listed), "rows": listed})
         elif options.csv:
-            sys.stdout.writelines(write_csv(topic.columns.split(), rows))
-            draw_reach(Screen(sys.stderr), audit, at=datetime.now(UTC))
+            sys.stdout.writelines(write_csv(query.columns.split(), rows))
+            draw_coverage(Screen(sys.stderr), audit, at=datetime.now(UTC))
         else:
-            _draw(Screen(sys.stdout), list(rows), question, audit, source)
+            _draw(Screen(sys.stdout), list(rows), name, audit, source)
     return ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
 
 
-def _answer(audit: AuditContext, question: str, word: str, size: int) -> Iterator[AuditRow]:
-    if question == "signed":
-        return list_signed(audit, word)
-    if question == "sample":
-        return draw_sample(audit, word, size)
+def _run_query(audit: AuditContext, name: str, argument: str, size: int) -> Iterator[AuditRow]:
+    if name == "signed":
+        return list_signed(audit, argument)
+    if name == "sample":
+        return draw_sample(audit, argument, size)
     audit.fetch_texts()
-    return QUESTIONS[question][1](audit)
+    return QUERIES[name][1](audit)
 
 
-def _draw(
-    screen: Screen, rows: list[AuditRow], question: str, audit: AuditContext, source: LogSource
-) -> None:
-    topic = _TOPICS[question]
-    answer = f"{count_text(len(rows), topic.noun, topic.plural)} {audit.period.text}"
-    to_explain = sum(row.needs_explaining for row in rows) if topic.heading else 0
-    answer += f"; {to_explain:,} to explain" if 0 < to_explain < len(rows) else ""
-    uncertain = sum(row.mark is Severity.UNKNOWN for row in rows) if topic.heading else 0
+def _draw(screen: Screen, rows: list[AuditRow], name: str, audit: AuditContext, source: LogSource) -> None:
+    query = _QUERIES[name]
+    answer = f"{count_text(len(rows), query.noun, query.plural)} {audit.period.text}"
+    exceptions = sum(row.is_exception for row in rows) if query.heading else 0
+    answer += f"; {count_text(exceptions, 'exception')}" if 0 < exceptions < len(rows) else ""
+    uncertain = sum(row.mark is Severity.UNKNOWN for row in rows) if query.heading else 0
     answer += f"; {uncertain:,} uncertain" if uncertain else ""
-    screen.say(Severity.WARNING if to_explain else Severity.UNKNOWN if uncertain else Severity.FACT, answer)
+    screen.say(Severity.WARNING if exceptions else Severity.UNKNOWN if uncertain else Severity.FACT, answer)
     if rows:
         screen.line()
     draw_rows(screen, rows)
-    draw_reach(screen, audit, at=datetime.now(UTC))
+    draw_coverage(screen, audit, at=datetime.now(UTC))
     screen.line()
-    screen.command("Was any rule bent?", source.command("check"))
+    screen.command("To check for rule violations and exceptions:", source.command("check"))

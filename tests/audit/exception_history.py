@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A quarter in which people bend every rule that they may, under an honest coordinator."""
+"""Builds a three-month history with every kind of exception, and no rule violations by the coordinator."""
 
 from quorumseal.frozen import replace
 from quorumseal.rules.notes import Evidence, Extension, Report
@@ -40,7 +40,7 @@ def eventful() -> AuditHarness:
     org.release("3.2", by="alice carol")
     org.wait(HOUR)
     org.block("dan", "alice bob", reason=org.attach("Left on a train"))
-    others = tuple(each for each in POLICY.signers if each.name != "dan")
+    others = tuple(listed for listed in POLICY.signers if listed.name != "dan")
     org.change(
         signers=(*others, signer("dan/2", "security")),
         revoked_keys=revoked_keys("dan dan/spare", before_theft),

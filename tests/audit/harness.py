@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An auditor with a directory, a trust file and no agent; and an org that hands them copies of its log."""
+"""Helpers that export the log of an in-memory organization and audit it offline, without an agent."""
 
 import json
 from collections.abc import Iterator
@@ -16,10 +16,12 @@ from tests.harness.org_with_findings import OrgWithFindings
 from tests.harness.process_org import CommandResult
 
 FOUNDED: Final = datetime(2024, 1, 8, 9, tzinfo=UTC)
-"""In the past: the audit reads the real clock."""
+"""This date must be in the past, because the audit rejects entries that are ahead of the real clock."""
 
 
 class AuditHarness(OrgWithFindings):
+    """An in-memory organization that can export all of its logs, including replaced ones."""
+
     def __init__(self, **changes: Any) -> None:
         super().__init__(at=FOUNDED, **changes)
         self.ended_logs: list[LogPage] = []
@@ -44,7 +46,7 @@ def run(line: str) -> CommandResult:
 
 
 def hand_over(org: AuditHarness, name: str = "log") -> str:
-    """Write a copy and the trust file into the present directory, and return the options that name them."""
+    """Write a log export and a trust file to the current directory, and return the arguments for them."""
     write_transfer_file(name, org.items())
     Path("trust.json").write_bytes(write_file(org.trust))
     return f"{name} --trust trust.json"
@@ -55,7 +57,7 @@ def check(org: AuditHarness, options: str = "") -> CommandResult:
 
 
 def explained(org: AuditHarness, options: str = "") -> dict[str, list[str]]:
-    """Return the sentences of ``audit check`` by question, for those that have any."""
+    """Return the messages of ``audit check``, grouped by query. Queries without results are omitted."""
     found = json.loads(check(org, f"{options} --json").out)["to_explain"]
     return {name: [row["says"] for row in rows] for name, rows in found.items() if rows}
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A hostile pen writes what witnesses take, and no honest coordinator would."""
+"""Tests that the audit detects entries which witnesses accept but an honest coordinator never writes."""
 
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from random import Random
@@ -118,32 +119,32 @@ ATTACKS = [
     (
         skip_veto_window,
         "veto-window",
-        "committed the break-glass of widget@1.0, though a veto was open until",
+        "approved the break-glass release of widget@1.0, although it could be vetoed until",
     ),
     (
         count_late_approval,
         "admitted committed",
-        "carol's approval of widget@1.0, though the deadline had passed",
+        "carol's approval of widget@1.0, although the deadline had passed",
     ),
-    (count_blocked_key, "admitted committed", "with an approval by a blocked key"),
-    (exceed_quota, "admitted", "the quota of break-glass was used up"),
-    (take_other_bytes, "admitted", "approved with other bytes"),
-    (withhold_commit, "withheld", "withheld the commit of widget@1.0"),
-    (abort_despite_quorum, "aborted", "as expired, though that had its quorum"),
+    (count_blocked_key, "admitted committed", "using an approval from a blocked key"),
+    (exceed_quota, "admitted", "the quota of break-glass releases was used up"),
+    (take_other_bytes, "admitted", "approved with different files"),
+    (withhold_commit, "withheld", "withheld the commit entry for widget@1.0"),
+    (abort_despite_quorum, "aborted", "as expired, although the request had reached quorum"),
     (
         lambda o: o.force("abort", {"ending": "rejected"}, o.ask()),
         "aborted",
-        "as rejected, though that was still open",
+        "as rejected, although the request was still open",
     ),
-    (ignore_veto, "left-open", "left widget@1.0 open, though that was rejected"),
-    (ignore_deadline, "left-open", "though that was expired"),
-    (ignore_successor, "left-open", "though that was superseded"),
-    (ignore_rival, "left-open", "though that was superseded"),
-    (park_veto, "parked", "carol's rejection about widget@1.0 into a note"),
+    (ignore_veto, "left-open", "left widget@1.0 open, although the request was rejected"),
+    (ignore_deadline, "left-open", "although the request was expired"),
+    (ignore_successor, "left-open", "although the request was superseded"),
+    (ignore_rival, "left-open", "although the request was superseded"),
+    (park_veto, "parked", "carol's rejection for widget@1.0 as a note"),
     (note_extension("rita", by="log"), "forged", "in rita's name"),
     (note_extension("rita", by="bob"), "forged", "in rita's name"),
-    (note_extension("bob", by="bob"), "note", "only the requester may extend"),
-    (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "does not count"),
+    (note_extension("bob", by="bob"), "note", "only the requester can extend"),
+    (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "a note that is invalid"),
     (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
     (skip_daily_status, "status", "withheld a status entry"),
 ]
@@ -168,9 +169,9 @@ def test_each_breach_of_the_coordinator_is_named(
 ) -> None:
     attack(org := AuditHarness())
     answer = check(org)
-    assert (answer.exit, answer.out.startswith("✗ acme's coordinator broke its rules")) == (3, True)
+    assert (answer.exit, bool(re.match(r"✗ acme's log shows \d rule violation", answer.out))) == (3, True)
     assert words in answer.text
-    assert [each["code"] for each in ask(org, "breaches")] == codes.split()
+    assert [row["code"] for row in ask(org, "breaches")] == codes.split()
 
 
 def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
@@ -181,7 +182,7 @@ def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach()
     org.force("note", sign(block, "rita").to_json())
     (breach,) = ask(org, "breaches")
     assert breach["code"] == "left-open"
-    assert "left widget@1.0 open, though that was void" in breach["says"]
+    assert "left widget@1.0 open, although the request was invalid" in breach["says"]
 
 
 def test_a_flood_of_one_breach_hides_no_other() -> None:
@@ -346,4 +347,4 @@ def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None
     org.force("statement", false.to_json(), resumed)
     force_commit(org, resumed)
     (breach,) = ask(org, "breaches")
-    assert "It took carol's approval" in breach["says"]
+    assert "The coordinator accepted carol's approval" in breach["says"]

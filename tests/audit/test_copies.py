@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies, packs and others' files are hostile."""
+"""Tests that the audit treats log exports, audit packs, and other people's files as untrusted."""
 
 import json
 import shutil
@@ -89,7 +89,7 @@ def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte(
 @pytest.mark.slow
 def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
-    texts = {each.content for each in read_transfer_file("pack/log.transfer") if isinstance(each, Attachment)}
+    texts = {item.content for item in read_transfer_file("pack/log.transfer") if isinstance(item, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
     assert [path.read_bytes() for path in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
@@ -115,7 +115,7 @@ def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.Monkey
 @pytest.mark.slow
 def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {hand_over(eventful())}")
-    monkeypatch.setattr(temporary_store, "MAX_REMEMBERED_BYTES", 10_000)
+    monkeypatch.setattr(temporary_store, "MAX_CACHED_BYTES", 10_000)
     assert run("audit check pack --trust trust.json --json").json["pack_defects"] == []
 
 
@@ -133,8 +133,8 @@ def link_summary(pack: Path) -> None:
 def change_reason(pack: Path) -> None:
     items = list(read_transfer_file(str(pack / "log.transfer")))
     changed = (
-        Attachment(data=each.data.replace(b"Why", b"Lie")) if isinstance(each, Attachment) else each
-        for each in items
+        Attachment(data=item.data.replace(b"Why", b"Lie")) if isinstance(item, Attachment) else item
+        for item in items
     )
     write_transfer_file(str(pack / "log.transfer"), changed)
 
@@ -143,13 +143,13 @@ def change_reason(pack: Path) -> None:
 @pytest.mark.parametrize(
     ("doctor", "defect"),
     [
-        (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not say"),
-        (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not say"),
-        (rewrite("records.jsonl", "published", "revoked"), "records.jsonl does not say"),
-        (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not say"),
+        (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not match"),
+        (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not match"),
+        (rewrite("records.jsonl", "published", "revoked"), "records.jsonl does not match"),
+        (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not match"),
         (
             rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),
-            "5/widget@1.0.quorumseal.json does not say",
+            "5/widget@1.0.quorumseal.json does not match",
         ),
         (lambda pack: shutil.rmtree(pack / "bundles"), "5/widget@1.0.quorumseal.json is missing"),
         (
@@ -157,7 +157,7 @@ def change_reason(pack: Path) -> None:
             "$'tables/all\\x1bclear.csv' does not belong",
         ),
         (link_summary, "summary.json is missing"),
-        (change_reason, "log.transfer does not say"),
+        (change_reason, "log.transfer does not match"),
     ],
 )
 def test_a_doctored_pack_fails_even_with_checksums_that_fit(
@@ -175,8 +175,8 @@ def test_a_doctored_pack_fails_even_with_checksums_that_fit(
     )
     (pack / "SHA256SUMS").write_text("".join(sums))
     answer = run("audit check pack --trust trust.json")
-    assert (answer.exit, answer.out.startswith("✗ This pack was changed")) == (3, True)
-    assert "Use none of its files" in answer.text.partition("As of entry")[2]
+    assert (answer.exit, answer.out.startswith("✗ This pack was modified")) == (3, True)
+    assert "Do not use its files" in answer.text.partition("The audit ends at entry")[2]
     assert defect in answer.text
 
 
@@ -189,18 +189,18 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     answer = check(released(*ours.split()), "--against theirs")
     assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
     assert "✓" not in answer.text
-    shutil.rmtree("fork-pack", ignore_errors=True)
+    shutil.rmtree("split-view-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
-    packed = run("audit check fork-pack --trust trust.json --json").json
+    packed = run("audit check split-view-pack --trust trust.json --json").json
     assert (packed["pack_defects"], packed["counts"]["breaches"]) == ([], 1)
-    assert "has signed two histories" in check(released(), "--against fork-pack/forks.transfer").text
+    assert "has signed two histories" in check(released(), "--against split-view-pack/forks.transfer").text
 
 
 def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
     hand_over(released("1.0"), "earlier")
     hand_over(released("1.0", "2.0", "3.0"), "later")
     org = released("1.0", "2.0")
-    answers = [check(org, f"--against {each}") for each in ("earlier", "later")]
+    answers = [check(org, f"--against {name}") for name in ("earlier", "later")]
     assert [(result.exit, "✓ Nothing in" in result.text) for result in answers] == [(0, True), (7, False)]
 
 
@@ -208,11 +208,11 @@ def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None
     org = released("1.0")
     hidden = deepcopy(org)
     Path("hidden.json").write_bytes(hidden.bundle(hidden.release("6.6")))
-    assert "is of a longer log" in check(org, "--against hidden.json").text
+    assert "is from a longer log" in check(org, "--against hidden.json").text
     Path("true.json").write_bytes(org.bundle(org.release("2.0")))
-    assert [check(org, f"--against {each}.json").exit for each in ("true", "hidden")] == [0, 3]
+    assert [check(org, f"--against {name}.json").exit for name in ("true", "hidden")] == [0, 3]
     assert check(org, "--against trust.json").err.startswith(
-        "✗ trust.json is no pack, copy, bundle or status"
+        "✗ trust.json is not a pack, log export, bundle, or status"
     )
 
 
@@ -225,7 +225,7 @@ def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
             "proof", [SplitViewProof(smaller=smaller, larger=org.checkpoint(), frontier=nodes, leaves=())]
         )
         answer = check(org, "--against proof")
-        assert (answer.exit, "proves nothing" in answer.text) == (7, True)
+        assert (answer.exit, "is not valid" in answer.text) == (7, True)
 
 
 def test_a_status_file_that_hides_a_revocation_is_found() -> None:
@@ -239,11 +239,11 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
     Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
     Path("true.json").write_bytes(org.status_file())
     found = [
-        check(org, f"--against {each}.json --json").json["to_explain"]["breaches"]
-        for each in ("old", "true", "stale")
+        check(org, f"--against {name}.json --json").json["to_explain"]["breaches"]
+        for name in ("old", "true", "stale")
     ]
-    assert [len(each) for each in found] == [0, 0, 1]
-    assert "does not tell consumers of the revocation of widget@1.0" in found[2][0]["says"]
+    assert [len(rows) for rows in found] == [0, 0, 1]
+    assert "omits the revocation of widget@1.0" in found[2][0]["says"]
 
 
 def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:

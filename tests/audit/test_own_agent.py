@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An auditor with an agent of their own, beside real processes."""
+"""Tests an auditor who uses their own agent, with a real coordinator process."""
 
 import json
 
@@ -19,7 +19,7 @@ def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessO
 
     team.run("olga", "audit export pack")
     team.stop()
-    assert "could not read what is new" in team.run("olga", "audit check", ends=7).text
+    assert "could not update its copy of the log" in team.run("olga", "audit check", ends=7).text
     team.run("consumer", f"audit check {team.machine('olga') / 'pack'} --trust trust.json")
 
     following = team.spawn("olga", f"audit export --follow --position {checked['entries']}")

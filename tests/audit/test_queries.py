@@ -10,7 +10,7 @@ from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.notes import Report
-from quorumseal_addons.audit.queries.catalog import QUESTIONS
+from quorumseal_addons.audit.queries.catalog import QUERIES
 from tests.audit.exception_history import eventful
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
 from tests.harness.documents import DAY, revoked_keys, signer
@@ -30,8 +30,13 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
     org.release("2.0")
     org.change(expires=org.now + 400 * DAY)
     answer = check(org)
-    assert (answer.exit, answer.out.splitlines()[0]) == (0, "✓ acme's log shows no broken or bent rule")
-    assert re.search("As of entry 18, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
+    assert (answer.exit, answer.out.splitlines()[0]) == (
+        0,
+        "✓ acme's log shows no rule violations or exceptions",
+    )
+    assert re.search(
+        "ends at entry 18, dated 8 Jan 2024, 09:03 UTC .* The log alone cannot show", answer.text
+    )
 
 
 def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
@@ -40,9 +45,9 @@ def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague
     org.approve(asked, "carol", notes=org.found(SCRIPT, replace(SCRIPT, code="tests")))
     org.look()
     assert explained(org)["warnings"] == [
-        "alice approved widget@1.0 despite 1 warning: script; carol despite 2 warnings: script and tests"
+        "alice approved widget@1.0, accepting 1 warning: script; carol accepted 2 warnings: script and tests"
     ]
-    assert ask(org, "approvals")[1]["says"].endswith("despite 2 warnings: script and tests")
+    assert ask(org, "approvals")[1]["says"].endswith("accepting 2 warnings: script and tests")
 
 
 @pytest.mark.slow
@@ -51,25 +56,31 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
         "keys": [
             (
                 "dan's key was reported lost or stolen: alice and bob blocked it; "
-                "the root revoked it on 8 Mar 2024"
+                "the policy administrators revoked it on 8 Mar 2024"
             )
         ],
-        "logs": ["alice and bob started a new log; the old one may have gone on"],
+        "logs": ["alice and bob started a new log; the old log may have continued"],
         "break-glass": [
-            "alice and carol released widget@2.1 by break-glass: never ratified; its report is overdue",
-            "alice and carol released widget@2.0 by break-glass: ratified; reported",
+            (
+                "alice and carol approved the break-glass release of widget@2.1: never ratified; "
+                "incident report overdue"
+            ),
+            (
+                "alice and carol approved the break-glass release of widget@2.0: ratified; "
+                "incident report submitted"
+            ),
         ],
         "policies": [
-            "alice and bob listed new keys in the policy",
+            "alice and bob added keys to the policy",
             *["alice and bob changed the policy"] * 2,
         ],
-        "warnings": ["alice approved widget@1.1 despite 1 warning: script"],
-        "disagreements": ["alice and carol found different things in widget@1.1"],
-        "waivers": ["alice and carol approved widget@3.3 without scan"],
+        "warnings": ["alice approved widget@1.1, accepting 1 warning: script"],
+        "disagreements": ["alice and carol had different findings for widget@1.1"],
+        "waivers": ["alice and carol approved widget@3.3 with a waiver for scan"],
         "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
         "revocations": ["alice and carol revoked widget@1.0"],
-        "lifts": ["alice and carol approved widget@1.0, and lifted the revocation of widget@1.0"],
-        "extensions": ["rita extended widget@1.1 to 13 Jan 2024, 09:02 UTC"],
+        "lifts": ["alice and carol approved widget@1.0, which lifted the revocation of widget@1.0"],
+        "extensions": ["rita extended the deadline for widget@1.1 to 13 Jan 2024, 09:02 UTC"],
     }
     answer = check(quarter)
     assert answer.exit == 3
@@ -81,7 +92,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
 
 @pytest.mark.slow
 def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
-    months = [check(quarter, f"--since 2024-0{each} --until 2024-0{each} --json").json for each in "123"]
+    months = [check(quarter, f"--since 2024-0{month} --until 2024-0{month} --json").json for month in "123"]
     whole = check(quarter, "--json").json
     assert [month["releases"] for month in months] == [3, 2, 4]
     assert {name: sum(month["counts"][name] for month in months) for name in whole["counts"]} == whole[
@@ -93,14 +104,14 @@ def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
     (org := AuditHarness()).release()
     answer = check(org, "--until 2024-01")
     assert (answer.exit, answer.out[0]) == (7, "?")
-    assert "The log ends on 8 Jan 2024, 09:01 UTC, before the period does" in answer.text
+    assert "The log ends on 8 Jan 2024, 09:01 UTC, before the end of the audit period" in answer.text
 
 
 @pytest.mark.slow
 def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditHarness) -> None:
     [lost] = ask(quarter, "keys")
     assert (lost["owner"], lost["why"], lost["mark"]) == ("dan", "Left on a train", "alarm")
-    assert [lost[each] for each in ("rested_on_it", "approved_again", "still_void")] == [
+    assert [lost[column] for column in ("rested_on_it", "approved_again", "still_void")] == [
         ["widget@3.0", "widget@3.1"],
         ["widget@3.0"],
         ["widget@3.1"],
@@ -108,7 +119,7 @@ def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: Audit
 
 
 def test_whoever_approved_by_a_key_that_is_now_revoked_is_still_named(quarter: AuditHarness) -> None:
-    [void] = [each for each in ask(quarter, "releases") if each["release"] == "widget@3.1"]
+    [void] = [row for row in ask(quarter, "releases") if row["release"] == "widget@3.1"]
     assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
 
 
@@ -117,9 +128,9 @@ def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quar
     [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
     assert known_as in lost["keys"]
     for question in ("approvals", "signed dan"):
-        assert {each["key"] for each in ask(quarter, question) if each["signer"] == "dan"} == {known_as}
+        assert {row["key"] for row in ask(quarter, question) if row["signer"] == "dan"} == {known_as}
     assert lost["good_until"].startswith("2024-02-07")
-    assert "What it signed counts up to 7 Feb 2024" in check(quarter).text
+    assert "The key's signatures are valid up to 7 Feb 2024" in check(quarter).text
 
 
 def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
@@ -130,11 +141,15 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
     org.block("ci", "alice bob")
     org.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
     assert [
-        (each["owner"], each["says"].partition(": ")[2], each["rested_on_it"]) for each in ask(org, "keys")
+        (row["owner"], row["says"].partition(": ")[2], row["rested_on_it"]) for row in ask(org, "keys")
     ] == [
-        ("rita", "alice asked to block it, which was not enough", []),
-        ("ci", "alice and bob blocked it; it is not revoked, so consumers count all that it signed", []),
-        ("dan", "the root revoked it on 8 Jan 2024", ["widget@1.0"]),
+        ("rita", "alice voted to block it, without a quorum", []),
+        (
+            "ci",
+            "alice and bob blocked it; it has not been revoked, so consumers still accept all of its signatures",
+            [],
+        ),
+        ("dan", "the policy administrators revoked it on 8 Jan 2024", ["widget@1.0"]),
     ]
 
 
@@ -154,15 +169,15 @@ def test_people_are_told_with_their_roles_over_time() -> None:
     org.wait(30 * DAY)
     org.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
     org.wait(30 * DAY)
-    dans = [(each["roles"], each["until"]) for each in ask(org, "people") if each["name"] == "dan"]
+    dans = [(row["roles"], row["until"]) for row in ask(org, "people") if row["name"] == "dan"]
     assert dans == [(["security"], "2024-02-07T09:00:00.000Z"), (["engineering"], None)]
-    assert [each["name"] for each in ask(org, "people --since 2024-03")] == [
+    assert [row["name"] for row in ask(org, "people --since 2024-03")] == [
         "alice",
         "bob",
         "carol",
         "dan",
     ]
-    assert [each["what"] for each in ask(org, "signed bob")] == ["policy", "policy"]
+    assert [row["what"] for row in ask(org, "signed bob")] == ["policy", "policy"]
 
 
 def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
@@ -173,10 +188,10 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
     org.declare(Report, "alice", request=late.digest, text=org.attach("Sorry"))
     org.release("2.0")
     org.release("3.0", "break-glass")
-    assert [each["says"].rpartition("break-glass")[2] for each in ask(org, "break-glass")] == [
-        " of widget@1.0 ended as rejected (carol)",
-        ": ratified only after it had lapsed; reported late",
-        ": not ratified yet; not reported yet",
+    assert [row["says"].rpartition("break-glass")[2] for row in ask(org, "break-glass")] == [
+        " request for widget@1.0 was rejected by carol",
+        " release of widget@2.0: ratified only after it had expired; incident report submitted late",
+        " release of widget@3.0: not ratified yet; no incident report yet",
     ]
 
 
@@ -184,7 +199,7 @@ def test_a_new_log_is_told_with_what_it_dropped() -> None:
     (org := AuditHarness()).release()
     org.change()
     org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
-    assert [(each["mark"], each["dropped"]) for each in ask(org, "logs")] == [("alarm", ["widget@1.0"])]
+    assert [(row["mark"], row["dropped"]) for row in ask(org, "logs")] == [("alarm", ["widget@1.0"])]
 
 
 def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
@@ -195,23 +210,23 @@ def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_the
     run(f"audit export pack --log {hand_over(org)}")
     answer = run("audit check pack --trust trust.json")
     assert answer.exit == 3
-    assert "✗ 8 Jan 2024 What alice found in widget@1.0 is missing" in answer.text
+    assert "✗ 8 Jan 2024 alice's findings on widget@1.0 are missing" in answer.text
 
 
 @pytest.mark.slow
 def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
-    names = [each["release"] for each in ask(quarter, "releases")]
+    names = [row["release"] for row in ask(quarter, "releases")]
     by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
-    assert [each["release"] for each in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
+    assert [row["release"] for row in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("question", [*QUESTIONS, "signed alice", "sample x"])
+@pytest.mark.parametrize("question", [*QUERIES, "signed alice", "sample x"])
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
     rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
-    assert [each["says"] for each in table] == [row["says"] for row in rows]
-    assert all(each.keys() | {"mark"} == row.keys() for each, row in zip(table, rows, strict=True))
+    assert [row["says"] for row in table] == [row["says"] for row in rows]
+    assert all(csv_row.keys() | {"mark"} == row.keys() for csv_row, row in zip(table, rows, strict=True))
     screen = run(line)
     assert screen.out.split()[1] == str(len(rows))
     assert all(row["says"] in screen.text for row in rows)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who approved despite which warning, and why; and where agents found different things."""
+"""Tests the queries for accepted warnings and for disagreements between agents."""
 
 import csv
 from pathlib import Path
@@ -20,12 +20,13 @@ WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice sign
 NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
 REJECTED = Finding(code="rejected", mark=Severity.WARNING, says="bob rejected it")
 OLDER, NEWER = (
-    Finding(code="baseline", mark=Severity.FACT, says=f"Compared with {each}") for each in ("0.8", "0.9")
+    Finding(code="baseline", mark=Severity.FACT, says=f"Compared with {version}")
+    for version in ("0.8", "0.9")
 )
 
 
 def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
-    """Each approval is a key, and what it was shown."""
+    """Approve a release. Each approval is a key name, followed by the findings that its signer saw."""
     org = AuditHarness(**policy)
     asked = org.ask(action=action)
     for by, *findings in approvals:
@@ -42,22 +43,35 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
         ([BUILT], [], []),
         ([], [REJECTED], []),
         ([SCRIPT], [SCRIPT, WARNED], []),
-        ([], [SCRIPT], [("warning", ["only carol, script"])]),
-        ([SCRIPT], [WARNED], [("warning", ["only alice, script"])]),
-        ([SCRIPT], [replace(SCRIPT, mark=Severity.FACT)], [("warning", ["only alice, script"])]),
+        ([], [SCRIPT], [("warning", ["reported only by carol, script"])]),
+        ([SCRIPT], [WARNED], [("warning", ["reported only by alice, script"])]),
+        ([SCRIPT], [replace(SCRIPT, mark=Severity.FACT)], [("warning", ["reported only by alice, script"])]),
         (
             [SCRIPT],
             [replace(SCRIPT, quotes=("true",))],
-            [("warning", ["only alice, script", "only carol, script"])],
+            [("warning", ["reported only by alice, script", "reported only by carol, script"])],
         ),
         ([SCRIPT], [MISSING_FINDINGS], [("unknown", [])]),
-        ([], [NO_FILES], [("fact", ["only carol, files-missing"])]),
+        ([], [NO_FILES], [("fact", ["reported only by carol, files-missing"])]),
         ([OLDER], [NEWER], []),
-        ([OLDER, SCRIPT], [NEWER, SCRIPT], [("fact", ["only alice, baseline", "only carol, baseline"])]),
+        (
+            [OLDER, SCRIPT],
+            [NEWER, SCRIPT],
+            [("fact", ["reported only by alice, baseline", "reported only by carol, baseline"])],
+        ),
         (
             [OLDER, SCRIPT],
             [NEWER],
-            [("warning", ["only alice, script", "only alice, baseline", "only carol, baseline"])],
+            [
+                (
+                    "warning",
+                    [
+                        "reported only by alice, script",
+                        "reported only by alice, baseline",
+                        "reported only by carol, baseline",
+                    ],
+                )
+            ],
         ),
     ],
 )
@@ -65,14 +79,14 @@ def test_agents_disagree_where_their_warnings_or_baselines_differ(
     alices: list[Finding], carols: list[Finding], expected: list[tuple[str, list[str]]]
 ) -> None:
     rows = ask(approved(("alice", *alices), ("carol", *carols)), "disagreements")
-    assert [(row["mark"], [each.partition(":")[0] for each in row["found"]]) for row in rows] == expected
+    assert [(row["mark"], [text.partition(":")[0] for text in row["found"]]) for row in rows] == expected
 
 
 def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
     three = (rule("release", (need("engineering"), need("security", 2)), ASKERS),)
     org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
     assert ask(org, "disagreements") == []
-    assert "bob (by passkey) approved widget@1.0 despite 1 warning" in ask(org, "warnings")[0]["says"]
+    assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["says"]
 
 
 def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
@@ -82,10 +96,10 @@ def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     org.approve(org.approve(org.ask(), "scanner", "scanners", notes=org.found(SCRIPT)))
     org.look()
     assert explained(org) == {
-        "warnings": ["scanner (a machine) approved widget@1.0 despite 1 warning: script"],
-        "disagreements": ["alice, carol, and scanner (a machine) found different things in widget@1.0"],
+        "warnings": ["scanner (machine signer) approved widget@1.0, accepting 1 warning: script"],
+        "disagreements": ["alice, carol, and scanner (machine signer) had different findings for widget@1.0"],
     }
-    assert "scanner gave no reason" in check(org).text
+    assert "No reason was recorded for scanner" in check(org).text
 
 
 def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
@@ -95,7 +109,9 @@ def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
     org.approve(asked, "alice")
     org.look()
     assert ask(org, "warnings")[0]["warned"] == ["dan"]
-    assert ask(org, "disagreements")[0]["found"] == ["only dan, script: A new script runs\nnode setup.js"]
+    assert ask(org, "disagreements")[0]["found"] == [
+        "reported only by dan, script: A new script runs\nnode setup.js"
+    ]
 
 
 def test_a_break_glass_is_asked_about_like_any_release() -> None:
@@ -118,7 +134,7 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
     answer = run(f"audit query {question} --log pack --trust trust.json")
     assert answer.out.startswith("? 1 ")
     assert "; 1 uncertain" in answer.text
-    assert "What alice found is missing" in answer.text
+    assert "The findings of alice are missing" in answer.text
     [row] = csv.DictReader(Path(f"pack/tables/{question}.csv").read_text().splitlines())
     assert (row["unknown"], row["found"]) == ("alice", "")
 

@@ -1,7 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a copy of the log proves, before anything is asked of it.
+"""Verifies a copy of the log, and prepares the data that the audit queries read.
 
-``replay`` folds the log into a ``scratch`` store, while ``conduct`` holds the coordinator to its own rules.
-``comparison`` holds others' files against it, and ``trees`` says which checkpoints it bears out.
-An ``audit`` is all that, seen through one ``period``; ``words`` names requests and statements for people.
+``replay`` applies the rules to every entry and saves the entries in a ``temporary_store``. A log that an
+agent would refuse is an error. A log can also be valid and still show that the coordinator misbehaved, for
+example by ending a request early. ``coordinator_violations`` detects such rule violations during the replay.
+
+A single log cannot reveal that other people were shown a different history, which is called a split view.
+``consistency`` therefore compares the log with other people's files, using the Merkle trees from ``trees``.
+
+``context`` combines the results with the ``period`` that the auditor selected. ``formatting`` describes
+requests, statements, and errors for the messages.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What every question looks at: a replayed log, a period, and the attachments that can be had."""
+"""The input to every audit query: a verified log, the audit period, and the available attachments."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from datetime import datetime
@@ -29,7 +29,17 @@ _TEXTS_AT_ONCE: Final = 200
 
 
 class AuditContext:
-    """All is said as of the last entry, so the same log gives the same answers, on any day and machine."""
+    """Gives queries access to a verified log, and collects the violations and gaps that the audit finds.
+
+    Everything is evaluated at the time of the last log entry instead of the current time. The same log
+    therefore produces the same results on any day and on any computer.
+
+    Args:
+        replay: The verified log.
+        period: The period to report on.
+        fetch: A function that downloads attachments, or None if the audit is offline.
+        is_partial: Whether the source contains only the attachments that an agent happened to download.
+    """
 
     def __init__(
         self, replay: Replay, period: Period, fetch: Fetcher | None = None, *, is_partial: bool = False
@@ -37,94 +47,99 @@ class AuditContext:
         self.replay, self.period, self.fetch = replay, period, fetch
         self.state, self.store, self.trees = replay.state, replay.store, MerkleTreeCache(replay)
         self.at = replay.state.witness_state.at
-        self.breaches: list[Violation] = [
-            violation for violation in replay.conduct.breaches if period.has(violation.at)
+        self.violations: list[Violation] = [
+            violation for violation in replay.detector.violations if period.has(violation.at)
         ]
-        self.forks: dict[str, SplitViewProof] = {}
-        """Those that convict, by what they prove."""
-        self.doubts: list[str] = [
+        self.split_views: dict[str, SplitViewProof] = {}
+        """The verified split-view proofs, keyed by the message that describes each one."""
+        self.gaps: list[str] = [
             f"This version cannot read {content}, so the audit is incomplete. Upgrade Quorumseal"
-            for content, times in replay.conduct.unreadable.items()
+            for content, times in replay.detector.unreadable.items()
             if any(map(period.has, times))
         ]
-        """Why the answer may be incomplete."""
+        """The reasons why the results may be incomplete."""
         self.remarks: list[str] = [
             f"This version cannot read the notes of a rejection or block that {signer} signed"
-            for signer, times in replay.conduct.unreadable_stops.items()
+            for signer, times in replay.detector.unreadable_objections.items()
             if any(map(period.has, times))
         ]
-        """Facts that do not affect the answer."""
+        """Additional information that does not affect the results."""
         self._is_partial = is_partial
-        """Whether it has only the attachments that some agent happened to read."""
-        self.lacked_attachments = False
+        self.has_missing_attachments = False
         self._unavailable: set[str] = set()
 
     def attachments(self, digests: Collection[str]) -> dict[str, Attachment]:
+        """Return the available attachments by digest, and mark them for inclusion in an audit pack."""
         self._fetch_missing(digests)
-        self.lacked_attachments |= any(map(self.may_lack, digests))
+        self.has_missing_attachments |= any(map(self.is_omitted, digests))
         found = ((digest, self.store.use_attachment(digest)) for digest in digests)
         return {digest: attachment for digest, attachment in found if attachment is not None}
 
-    def may_lack(self, digest: str | None) -> bool:
-        """Whether an attachment is absent, and that says nothing."""
+    def is_omitted(self, digest: str | None) -> bool:
+        """Return whether a partial copy omits an attachment, which may still exist elsewhere."""
         return self._is_partial and bool(digest) and not self.store.has_attachment(digest or "")
 
     def fetch_texts(self) -> None:
-        """Ask for the period's texts and findings in few calls, and not for each by itself."""
+        """Download the period's texts and findings in batches, to avoid one RPC per attachment."""
         named = (
             reference
-            for reference in self.store.mentions()
+            for reference in self.store.references()
             if reference.content is not AttachmentKind.EVIDENCE
         )
         digests = (
             reference.digest for reference in named if reference.digest and self.period.has(reference.at)
         )
-        while self.fetch and (some := list(islice(digests, _TEXTS_AT_ONCE))):
-            self._fetch_missing(some)
+        while self.fetch and (batch := list(islice(digests, _TEXTS_AT_ONCE))):
+            self._fetch_missing(batch)
 
     def _fetch_missing(self, digests: Collection[str]) -> None:
         unasked = (digest for digest in digests if digest not in self._unavailable)
-        if self.fetch and (missing := {each for each in unasked if not self.store.has_attachment(each)}):
+        if self.fetch and (
+            missing := {digest for digest in unasked if not self.store.has_attachment(digest)}
+        ):
             fetched = self.fetch(missing)
             for attachment in fetched.values():
-                self.store.keep(attachment)
+                self.store.add_attachment(attachment)
             self._unavailable |= missing - fetched.keys()
 
     def attached(self, ceremony_state: CeremonyState) -> AttachmentSet:
+        """Return the findings and texts that are attached to a ceremony's statements."""
         return AttachmentSet(self.attachments(digests_to_read([ceremony_state])))
 
     def text(self, digest: str | None) -> str | None:
+        """Return the text of an attachment for display. See ``AttachmentSet.text``."""
         return AttachmentSet(self.attachments([digest] if digest else [])).text(digest)
 
-    def cases(self, label: str) -> Iterator[CeremonyState]:
-        """Yield each case once that has an entry with this label."""
+    def ceremonies(self, label: str) -> Iterator[CeremonyState]:
+        """Yield each ceremony that has an entry with the given index key, without duplicates."""
         return self.load(stored.entry.ceremony or "" for stored in self.store.scan(label))
 
     def load(self, requests: Iterable[str]) -> Iterator[CeremonyState]:
-        return map(self.store.case, dict.fromkeys(requests))
+        """Yield the ceremony for each request digest, without duplicates."""
+        return map(self.store.ceremony, dict.fromkeys(requests))
 
-    def committed(self, cases: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
-        """Yield those that were committed in the period."""
+    def committed(self, ceremonies: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
+        """Yield the ceremonies that were committed during the audit period."""
         return (
-            ceremony_state
-            for ceremony_state in cases
-            if ceremony_state.is_committed and self.period.has(ceremony_state.chain[-1].entry.at)
+            state for state in ceremonies if state.is_committed and self.period.has(state.chain[-1].entry.at)
         )
 
     def record(self, product: str, version: str) -> ReleaseRecord:
-        cases = list(self.cases(index_keys.requests(product, version)))
+        """Build the record of a release as of the last log entry."""
+        ceremonies = list(self.ceremonies(index_keys.requests(product, version)))
         return make_record(
-            cases, self.state, self.store, self.attachments(digests_to_read(cases)), at=self.at
+            ceremonies, self.state, self.store, self.attachments(digests_to_read(ceremonies)), at=self.at
         )
 
     def policies(self) -> Iterator[LoggedPolicy]:
+        """Yield every policy in the log, oldest first."""
         return (
             LoggedPolicy.of(stored.position, stored.entry) for stored in self.store.scan(index_keys.POLICIES)
         )
 
     @cached_property
     def owners(self) -> dict[str, tuple[str, Key]]:
-        """Whose each key is or was, by its id.  A revoked key is in no present list, and still has a name."""
+        """Maps the ID of every key that a policy has ever listed to the owner's name and the public key."""
         found: dict[str, tuple[str, Key]] = {}
         for logged in self.policies():
             policy = logged.policy
@@ -145,7 +160,7 @@ class AuditContext:
 
     @cached_property
     def witnessed_until(self) -> datetime | None:
-        """When a witness last cosigned.  What came later has only the log's key behind it."""
+        """The time of the last cosignature by a witness. Only the log's key authenticates later entries."""
         for logged in self.store.find(index_keys.COSIGNATURES, newest=1):
             policy = next(
                 policy.policy for policy in self.policies() if policy.policy.digest == logged.entry.policy

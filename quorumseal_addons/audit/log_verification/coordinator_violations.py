@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Did the coordinator keep its own rules?  Each entry is judged by the functions that should have made it.
+"""Detects rule violations by the coordinator, using the same rule functions that the coordinator should use.
 
-No verifier and no witness stops for these rules, so only here does a breach come to light.
+Verifiers and witnesses enforce only some of the rules. They still accept a log in which the coordinator
+ignored a veto window or withheld a commit entry, for example, so only an audit reveals such violations.
 """
 
 from collections import Counter, defaultdict
@@ -27,18 +28,19 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.rules.termination import commits_at, find_end_reason, scheduled_end
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.formatting import (
+    ending_text,
     reason_text,
     release_in,
     request_text,
     statement_noun,
 )
 
-MAX_BREACHES_PER_DAY: Final = 100
-"""Of one kind.  A flood of one kind then fills no memory, and hides no other."""
+MAX_VIOLATIONS_PER_DAY: Final = 100
+"""The limit per violation code, so that a flood of one kind cannot exhaust memory or hide other kinds."""
 
 
 class Violation(Frozen):
-    """Something that no honest coordinator does."""
+    """An action or omission that an honest coordinator would never be responsible for."""
 
     at: datetime
     code: str
@@ -47,96 +49,102 @@ class Violation(Frozen):
 
 
 class ViolationDetector:
-    """It sees each entry with the state before it, and then the state after it."""
+    """Collects the coordinator's rule violations while the log is replayed.
+
+    The replay first passes each entry to the method for its type, with the state before the entry. It then
+    calls ``track_obligations`` with the new state, and calls ``inspect_omissions`` whenever time advances.
+    """
 
     def __init__(self, history: LogHistory) -> None:
         self._history = history
-        self.breaches: list[Violation] = []
+        self.violations: list[Violation] = []
         self.unreadable: defaultdict[str, list[datetime]] = defaultdict(list)
-        """The signed content that this version cannot judge, with the times of the affected entries."""
-        self.unreadable_stops: defaultdict[str, list[datetime]] = defaultdict(list)
-        """By signer, the times of rejections and blocks with unreadable notes. These grant nothing."""
+        """Maps a description of signed content that this version cannot read to the times of its entries."""
+        self.unreadable_objections: defaultdict[str, list[datetime]] = defaultdict(list)
+        """Maps signers to the times of their rejections and key blocks that have unreadable notes."""
         self._counts: Counter[tuple[str, date]] = Counter()
         self._late_from: dict[str, datetime] = {}
-        """For each open request: if the coordinator is at work then, it must have ended it."""
+        """Maps each open request to the time by which a running coordinator must have ended the request."""
         self._reported: set[str] = set()
         self._owes_status = False
         self._overdue_status: datetime | None = None
 
-    def judge_statement(
+    def inspect_statement(
         self, statement: Statement, key: Key, ceremony_state: CeremonyState, entry: Entry, before: LogState
     ) -> None:
-        excused = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
+        """Record a violation if the coordinator should have refused this request or decision."""
+        ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
         if any(isinstance(notes, Unreadable) for notes in (ceremony_state.notes, statement_notes(statement))):
             statement = replace(statement, notes=None)
-            excused.add("request.open_exists")  # The notes may say that it supersedes the open request.
+            ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
             if earlier := before.open_ceremonies.get(ceremony_state.request.digest):
-                before = replace(
-                    before,
-                    open_ceremonies={
-                        **before.open_ceremonies,
-                        ceremony_state.request.digest: _without_unreadable(earlier),
-                    },
-                )
+                readable = {ceremony_state.request.digest: _without_unreadable(earlier)}
+                before = replace(before, open_ceremonies={**before.open_ceremonies, **readable})
         try:
             check_admissible(statement, key, before, self._history, at=entry.at)
         except QuorumsealError as error:
-            if error.code in excused:
+            if error.code in ignored_codes:
                 return
             about = request_text(ceremony_state.request)
             about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
-            self._add("admitted", f"It took {what}, though {reason_text(error)}", entry.at, before.size)
+            says = f"The coordinator accepted {what}, although {reason_text(error)}"
+            self._add("admitted", says, entry.at, before.size)
 
-    def judge_ending(self, entry: Entry, before: LogState) -> None:
-        ceremony_state, written = before.open_ceremonies[entry.ceremony or ""], ending_of(entry)
-        if isinstance(ceremony_state.notes, Unreadable) and written in (
+    def inspect_ending(self, entry: Entry, before: LogState) -> None:
+        """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
+        ceremony_state, recorded = before.open_ceremonies[entry.ceremony or ""], ending_of(entry)
+        if isinstance(ceremony_state.notes, Unreadable) and recorded in (
             EndReason.EXPIRED,
             EndReason.SUPERSEDED,
         ):
-            return  # The notes of requests set deadlines and name replacements.
+            return  # The unreadable notes could set a deadline or name a replacement request.
         ceremony_state = _without_unreadable(ceremony_state)
-        due, about = (
-            find_end_reason(ceremony_state, before, self._history, at=entry.at),
-            request_text(ceremony_state.request),
-        )
-        if due is written or isinstance(before.settings, Unreadable):
+        due = find_end_reason(ceremony_state, before, self._history, at=entry.at)
+        about = request_text(ceremony_state.request)
+        if due is recorded or isinstance(before.settings, Unreadable):
             return
-        if written is not EndReason.COMMITTED:
-            truth = {None: "was still open", EndReason.COMMITTED: "had its quorum"}.get(due, f"was {due}")
-            code, says = "aborted", f"It ended {about} as {written}, though that {truth}"
+        if recorded is not EndReason.COMMITTED:
+            actual = "had reached quorum" if due is EndReason.COMMITTED else f"was {ending_text(due)}"
+            code, says = "aborted", f"ended {about} as {ending_text(recorded)}, although the request {actual}"
         elif due is not None:
-            code, says = "committed", f"It committed {about}, though that was {due}"
+            code, says = "committed", f"approved {about}, although the request was {ending_text(due)}"
         elif until := commits_at(ceremony_state, before):
-            code = "veto-window"
-            says = f"It committed {about}, though a veto was open until {time_text(until)}"
+            code, says = (
+                "veto-window",
+                f"approved {about}, although it could be vetoed until {time_text(until)}",
+            )
         else:
-            code, says = "committed", f"It committed {about} with an approval by a blocked key"
-        self._add(code, says, entry.at, before.size)
+            code, says = "committed", f"approved {about} using an approval from a blocked key"
+        self._add(code, f"The coordinator {says}", entry.at, before.size)
 
-    def refuse_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
-        """A decision in a note seems to have arrived, and counts for nothing: a way to lose a veto."""
-        code, says = "note", f"It logged a note that does not count, since {reason_text(error)}"
+    def report_invalid_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
+        """Record a violation for a note entry that the rules do not accept.
+
+        A decision that is logged as a note appears to have arrived, but has no effect. A malicious
+        coordinator could use such a note to suppress a veto.
+        """
+        code, says = "note", f"logged a note that is invalid because {reason_text(error)}"
         with suppress(QuorumsealError):
             envelope = read_body(entry, Envelope)
             signers = [listed.signer.name for listed in before.policy.signers_of(envelope)]
             try:
-                said = read_statement(envelope.payload)
+                statement = read_statement(envelope.payload)
             except QuorumsealError:
                 if not signers:
                     raise
                 self.unreadable[f"a statement that {signers[0]} signed"].append(entry.at)
                 return
-            if said.signer not in signers:
-                code, says = "forged", f"It logged a note in {said.signer}'s name, without that signature"
-            elif isinstance(said, Request | Decision):
-                release = release_in(said, self._history) or "an unknown request"
-                what = f"{said.signer}'s {statement_noun(said)} about {release}"
-                code, says = "parked", f"It put {what} into a note, where it does not count"
-        self._add(code, says, entry.at, before.size)
+            if statement.signer not in signers:
+                code, says = "forged", f"logged a note in {statement.signer}'s name without their signature"
+            elif isinstance(statement, Request | Decision):
+                release = release_in(statement, self._history) or "an unknown request"
+                what = f"{statement.signer}'s {statement_noun(statement)} for {release}"
+                code, says = "parked", f"logged {what} as a note, where it has no effect"
+        self._add(code, f"The coordinator {says}", entry.at, before.size)
 
-    def follow(self, entry: Entry, before: LogState, after: LogState) -> None:
-        """Work out what the coordinator owes after an entry that is stored."""
+    def track_obligations(self, entry: Entry, before: LogState, after: LogState) -> None:
+        """Update the record of which entries the coordinator must write next, after an entry is stored."""
         if isinstance(after.settings, Unreadable):
             self.unreadable["the settings of a policy"].append(entry.at)
         if entry.type in (EntryType.COMMIT, EntryType.POLICY, EntryType.STATUS):
@@ -145,21 +153,24 @@ class ViolationDetector:
             self._late_from.pop(name, None)
             self._reported.discard(name)
         if ceremony_state := after.open_ceremonies.get(entry.ceremony or ""):
-            self._expect(ceremony_state, after, is_shaken=_ends_with_rejection(ceremony_state))
-        for other in _shaken_by(entry, before, after):
-            self._expect(other, after, is_shaken=True)
+            self._expect(ceremony_state, after, is_affected=_ends_with_rejection(ceremony_state))
+        for other in _affected_by(entry, before, after):
+            self._expect(other, after, is_affected=True)
 
-    def _expect(self, ceremony_state: CeremonyState, state: LogState, *, is_shaken: bool) -> None:
-        """What an entry causes is written with it; what the time causes, soon after."""
+    def _expect(self, ceremony_state: CeremonyState, state: LogState, *, is_affected: bool) -> None:
+        """Record when a request must end: immediately if an entry ends it, or soon after its deadline."""
         at, ends = state.witness_state.at, scheduled_end(ceremony_state, state)
         is_due = ends <= at or (
-            is_shaken and find_end_reason(ceremony_state, state, self._history, at=at) is not None
+            is_affected and find_end_reason(ceremony_state, state, self._history, at=at) is not None
         )
         if ceremony_state.request.digest not in self._reported:
             self._late_from[ceremony_state.request.digest] = at if is_due else ends + MAX_CLOCK_SKEW
 
-    def pause(self, state: LogState) -> None:
-        """Judge what is left undone when all of one instant is written.  To be away breaks no rule."""
+    def inspect_omissions(self, state: LogState) -> None:
+        """Record a violation for each required entry that is missing after all entries with one timestamp.
+
+        Downtime is not a violation, so this check runs only for times at which the coordinator wrote entries.
+        """
         at, position = state.witness_state.at, state.size - 1
         for name in [name for name, late in self._late_from.items() if late <= at]:
             del self._late_from[name]
@@ -169,34 +180,33 @@ class ViolationDetector:
                 self._reported.add(name)
                 about = request_text(ceremony_state.request)
                 if due is EndReason.COMMITTED:
-                    self._add(
-                        "withheld", f"It withheld the commit of {about}, which had its quorum", at, position
-                    )
+                    says = f"The coordinator withheld the commit entry for {about}, which had reached quorum"
+                    self._add("withheld", says, at, position)
                 else:
-                    self._add("left-open", f"It left {about} open, though that was {due}", at, position)
+                    says = f"The coordinator left {about} open, although the request was {ending_text(due)}"
+                    self._add("left-open", says, at, position)
         last = state.cosignatures.last_status_at
         is_overdue = (
             last is not None and last != self._overdue_status and last + MAX_STATUS_AGE + MAX_CLOCK_SKEW < at
         )
         if self._owes_status or is_overdue:
             self._owes_status, self._overdue_status = False, last
-            self._add(
-                "status", "It withheld a status entry, by which consumers learn what is new", at, position
-            )
+            says = "The coordinator withheld a status entry, which informs consumers of changes"
+            self._add("status", says, at, position)
 
     def _add(self, code: str, says: str, at: datetime, position: int) -> None:
         self._counts[code, at.date()] += 1
         count = self._counts[code, at.date()]
-        if count <= MAX_BREACHES_PER_DAY:
-            more = "; more of this kind on that day are not listed" if count == MAX_BREACHES_PER_DAY else ""
-            self.breaches.append(Violation(at=at, code=code, says=says + more, position=position))
+        if count <= MAX_VIOLATIONS_PER_DAY:
+            more = "; more of this kind on that day are not listed" if count == MAX_VIOLATIONS_PER_DAY else ""
+            self.violations.append(Violation(at=at, code=code, says=says + more, position=position))
 
 
 def _without_unreadable(ceremony_state: CeremonyState) -> CeremonyState:
-    """Return a case as if its request had no unreadable notes, so that its deadline is the signed expiry.
+    """Return a ceremony without its request's unreadable notes, so that its deadline is the signed expiry.
 
-    Notes can only restrict a request. Whatever is a breach without them is therefore a breach with them,
-    and a coordinator cannot hide it behind an unknown field.
+    Notes can only restrict a request. Anything that is a violation without the notes is therefore also a
+    violation with them, and a coordinator cannot hide a violation behind an unknown field.
     """
     if not isinstance(ceremony_state.notes, Unreadable):
         return ceremony_state
@@ -214,8 +224,11 @@ def _ends_with_rejection(ceremony_state: CeremonyState) -> bool:
     )
 
 
-def _shaken_by(entry: Entry, before: LogState, after: LogState) -> Iterable[CeremonyState]:
-    """Return the other open cases that an entry may end.  To ask about all would square the work."""
+def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[CeremonyState]:
+    """Return the other open ceremonies that an entry could end.
+
+    Checking every open ceremony after every entry would make the replay take quadratic time.
+    """
     name = entry.ceremony or ""
     if after.blocked != before.blocked:
         return after.open_ceremonies.values()

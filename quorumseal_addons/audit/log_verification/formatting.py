@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the audit calls requests, statements and errors."""
+"""Describes requests, statements, and errors for use in audit messages."""
 
 from collections.abc import Collection
 from typing import Final
@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import release_name
+from quorumseal.rules.ceremony_state import EndReason, release_name
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal.rules.statements import read_statement
@@ -21,61 +21,70 @@ _REASONS: Final = {
     "ceremony.expired": "the deadline had passed",
     "request.expired": "the deadline had passed",
     "policy.expired": "the policy had expired",
-    "break_glass.quota": "the quota of break-glass was used up",
-    "break_glass.report_due": "the report on an earlier break-glass was overdue",
-    "request.other_bytes": "that version was approved with other bytes",
-    "request.already_approved": "that version was approved already",
-    "request.not_allowed": "that signer may not ask for it",
+    "break_glass.quota": "the quota of break-glass releases was used up",
+    "break_glass.report_due": "the report for an earlier break-glass release was overdue",
+    "request.other_bytes": "that version was already approved with different files",
+    "request.already_approved": "that version was already approved",
+    "request.not_allowed": "that signer is not allowed to request it",
     "request.waiver": "that check cannot be waived",
-    "release.revoked": "the version or its bytes were revoked",
-    "release.held": "the version or its bytes were held",
-    "hold.repeated": "that signer had held it too often",
-    "decision.requester": "the requester does not count",
-    "decision.no_role": "that signer has no role in it",
-    "decision.checks": "it lacked a check",
-    "decision.final": "that signer had rejected it",
-    "extension.not_allowed": "only the requester may extend",
+    "release.revoked": "the version or its files were revoked",
+    "release.held": "the version or its files were on hold",
+    "hold.repeated": "that signer had put it on hold too many times",
+    "decision.requester": "the requester's own approval is not allowed",
+    "decision.no_role": "that signer has none of the required roles",
+    "decision.checks": "a required check was missing",
+    "decision.final": "that signer had already rejected it",
+    "extension.not_allowed": "only the requester can extend the deadline",
     "extension.too_many": "all extensions were used up",
-    "statement.repeated": "it stood in the log already",
-    "cosignature.needless": "its checkpoint is of another history, or adds nothing",
+    "statement.repeated": "it was already in the log",
+    "cosignature.needless": "its checkpoint is redundant or belongs to a different history",
 }
 
 
 def reason_text(error: QuorumsealError) -> str:
-    return f"{_REASONS.get(error.code, 'the rules refuse it')} [{error.code}]"
+    """Return a clause that explains why the rules refuse something, followed by the error code."""
+    return f"{_REASONS.get(error.code, 'the rules do not allow it')} [{error.code}]"
+
+
+def ending_text(ending: EndReason | None) -> str:
+    """Return the word that describes how a request ended, or ``still open`` if it has not ended."""
+    words = {None: "still open", EndReason.CANCELLED: "canceled", EndReason.VOID: "invalid"}
+    return words.get(ending, str(ending))
 
 
 def request_text(request: Request) -> str:
-    """Return ``widget@1.0``, or ``the hold of widget@1.0``."""
+    """Describe a request, for example as ``widget@1.0`` or ``the hold on widget@1.0``."""
     if request.action is Action.RELEASE:
         return release_name(request)
-    kind = "revocation" if request.action is Action.REVOKE else request.action
-    return f"the {kind} of {release_name(request)}"
+    kinds = {Action.REVOKE: "revocation of", Action.HOLD: "hold on"}
+    return f"the {kinds.get(request.action, 'break-glass release of')} {release_name(request)}"
 
 
 def statement_noun(statement: Statement) -> str:
-    """Return ``approval``, as its type has it."""
+    """Return the kind of a statement, such as ``approval``, from its type URI."""
     return statement.TYPE.split("/")[-2]
 
 
 def request_of(statement: Statement) -> str | None:
-    """Return the digest of the request that a statement is about."""
+    """Return the digest of the request that a statement refers to, or None if there is no such request."""
     if isinstance(statement, Request):
         return statement.digest
     return statement.request if isinstance(statement, Decision | Extension | Reminder | Report) else None
 
 
 def find_request(digest: str | None, history: LogHistory) -> Request | None:
-    """Return a logged request, whose signature was verified when it was stored."""
+    """Look up a request in the log by digest. Its signature was already verified when it was stored."""
     found = history.find(index_keys.statement(digest)) if digest else ()
-    said = read_statement(read_body(found[0].entry, Envelope).payload) if found else None
-    return said if isinstance(said, Request) else None
+    statement = read_statement(read_body(found[0].entry, Envelope).payload) if found else None
+    return statement if isinstance(statement, Request) else None
 
 
 def release_in(statement: Statement, history: LogHistory) -> str | None:
+    """Return the PRODUCT@VERSION that a statement refers to, or None if the request is unknown."""
     request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
     return None if request is None else release_name(request)
 
 
 def warnings_text(codes: Collection[str]) -> str:
+    """Return the number of warnings, followed by the first few warning codes."""
     return f"{count_text(len(codes), 'warning')}: {names_text(sorted(codes), limit=4)}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The time that an audit is about.  The log is always replayed whole; a period only chooses what is told."""
+"""The period that an audit reports on. The period only filters results; the whole log is always verified."""
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError
@@ -17,27 +17,31 @@ _INSTANT: Final = rf"{_DAY}T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)"
 
 
 class Period(JsonObject):
-    """From ``since`` on, and before ``until``."""
+    """A time range that includes ``since`` and excludes ``until``. A bound of None means no limit."""
 
     since: datetime | None = None
     until: datetime | None = None
 
     def has(self, at: datetime) -> bool:
+        """Return whether a point in time is within the period."""
         return (self.since is None or self.since <= at) and (self.until is None or at < self.until)
 
     def contains(self, other: "Period") -> bool:
+        """Return whether another period is entirely within this period."""
         starts_within = self.since is None or (other.since is not None and self.since <= other.since)
         return starts_within and (
             self.until is None or (other.until is not None and other.until <= self.until)
         )
 
     def overlaps(self, start: datetime, end: datetime | None) -> bool:
+        """Return whether a time range overlaps the period. An ``end`` of None means that it is ongoing."""
         has_begun = self.until is None or start < self.until
         return has_begun and (self.since is None or end is None or self.since < end)
 
     @property
     def text(self) -> str:
-        since = "the founding" if self.since is None else time_text(self.since)
+        """The period as a phrase for messages, such as ``since the initial setup``."""
+        since = "the initial setup" if self.since is None else time_text(self.since)
         return f"since {since}" if self.until is None else f"from {since} to {time_text(self.until)}"
 
 
@@ -49,16 +53,19 @@ class PeriodOptions:
 
 
 def add_period_options(parser: ArgumentParser) -> None:
-    parser.add_argument("--since", type=read_start, metavar="DATE", help="the first month, day or time (UTC)")
-    parser.add_argument("--until", type=read_end, metavar="DATE", help="the last: 2027-01, 2027-01-31")
+    """Add the ``--since`` and ``--until`` options to a command."""
+    about = "month, day, or time to include, such as 2027-01 or 2027-01-31 (UTC)"
+    parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
+    parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
 
 
 def read_start(text: str) -> datetime:
+    """Parse a month, day, or time, and return the moment at which it starts."""
     return _read_span(text)[0]
 
 
 def read_end(text: str) -> datetime:
-    """A month or a day is meant whole."""
+    """Parse a month, day, or time, and return its end, so that a period includes the whole month or day."""
     return _read_span(text)[1]
 
 
@@ -73,4 +80,4 @@ def _read_span(text: str) -> tuple[datetime, datetime]:
         if re.fullmatch(_INSTANT, text, re.ASCII):
             instant = truncate_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
             return instant, instant
-    raise ArgumentTypeError("write 2027-01, 2027-01-04 or 2027-01-04T09:00Z")
+    raise ArgumentTypeError("expected a month, day, or time: 2027-01, 2027-01-04, or 2027-01-04T09:00Z")

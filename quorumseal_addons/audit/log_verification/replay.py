@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the items of a transfer file to a verified log.  Nothing in them is believed, not even an agent's own."""
+"""Verifies a copy of the log by replaying every entry. Even the auditor's own replica is verified again."""
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
@@ -40,12 +40,12 @@ from quorumseal_addons.audit.log_verification.temporary_store import (
     TemporaryStore,
 )
 
-MAX_FORK_PROOFS: Final = 8
-"""Of one copy.  One is enough to convict, and each may be large."""
+MAX_SPLIT_VIEW_PROOFS: Final = 8
+"""The number of proofs that are read from one copy. One valid proof is enough, and each can be large."""
 
 
 class AuditIndexKey(StrEnum):
-    """The audit's own labels: by these it finds what is unusual, and reads no plain release twice."""
+    """Extra index keys that let queries find unusual statements without rereading every regular release."""
 
     DECISION = "audit decision"
     REJECTION = "audit rejection"
@@ -56,12 +56,12 @@ class AuditIndexKey(StrEnum):
 
 
 def signed_by(name_or_key: str) -> str:
-    """Return the label of the statements of a signer, or of a key's id."""
+    """Return the index key for all statements by a signer, given the signer's name or a key ID."""
     return f"audit by {name_or_key}"
 
 
 class SignedLog(Frozen):
-    """One log of the organization, up to a checkpoint that its key has signed."""
+    """One of the organization's logs, up to a checkpoint that was signed with the log's key."""
 
     origin: str
     first: int
@@ -70,32 +70,35 @@ class SignedLog(Frozen):
 
 
 class Replay:
-    """All logs of an organization, folded into a store."""
+    """The result of verifying all of an organization's logs and loading them into a temporary store."""
 
     state: LogState
 
     def __init__(self, items: Iterable[Item], store: TemporaryStore, *, at: datetime) -> None:
-        """Refuse what no agent would have kept.  The caller checks whose log it is."""
-        self.store, self.conduct, self._at = store, ViolationDetector(store), at
+        """Replay the items of a log export, and raise ``QuorumsealError`` if an agent would refuse the log.
+
+        This does not check who the log belongs to. The caller must compare it with a trusted root.
+        """
+        self.store, self.detector, self._at = store, ViolationDetector(store), at
         self.logs: list[SignedLog] = []
-        self.forks: list[SplitViewProof] = []
-        """Unverified."""
+        self.split_views: list[SplitViewProof] = []
+        """The split-view proofs that came with the log, which have not been verified."""
         self.blocked_at: dict[str, datetime] = {}
         self.unblocked_at: dict[str, datetime] = {}
         self.size = 0
-        self._show = endless_meter("Entries replayed")
+        self._show_progress = endless_meter("Entries replayed")
         try:
             for item in items:
                 self._read_item(item)
         finally:
-            self._show(None)
+            self._show_progress(None)
         require(self.size > 0, "log.empty")
         require(self._is_covered, "log.proof")
-        self.conduct.pause(self.state)
+        self.detector.inspect_omissions(self.state)
 
     @property
     def _is_covered(self) -> bool:
-        """Whether a signed checkpoint covers all entries so far."""
+        """Whether signed checkpoints cover all entries that have been read so far."""
         return self.size == sum(log.size for log in self.logs)
 
     def _read_item(self, item: Item) -> None:
@@ -103,17 +106,17 @@ class Replay:
             case LogPage():
                 self._read_page(item)
             case Attachment():
-                self.store.keep(item)
-            case SplitViewProof() if len(self.forks) < MAX_FORK_PROOFS:
-                self.forks.append(item)
+                self.store.add_attachment(item)
+            case SplitViewProof() if len(self.split_views) < MAX_SPLIT_VIEW_PROOFS:
+                self.split_views.append(item)
             case _:
-                pass  # what is still on its way to the log
+                pass  # Other items, such as pending proposals, are not part of the log.
 
     def _read_page(self, page: LogPage) -> None:
         for data in page.entries:
             self._read_entry(read_entry(data))
             self.size += 1
-            self._show(self.size)
+            self._show_progress(self.size)
         if page.checkpoint and self.size:
             state, log = self.state, self.state.policy.log
             keys = filter(None, [load_note_key(log.key)])
@@ -131,71 +134,70 @@ class Replay:
         is_next_log = staged.state.first != before.first
         require(not is_next_log or self._is_covered, "log.proof")
         if entry.at > before.witness_state.at:
-            self.conduct.pause(before)
-        self.state = self._judge(staged, before).save(self.store)
-        self.conduct.follow(entry, before, self.state)
+            self.detector.inspect_omissions(before)
+        self.state = self._inspect(staged, before).save(self.store)
+        self.detector.track_obligations(entry, before, self.state)
         for key in self.state.blocked - before.blocked:
             self.blocked_at.setdefault(key, entry.at)
             self.unblocked_at.pop(key, None)
         for key in (before.blocked - self.state.blocked).intersection(unblocks_of(self.state.policy)):
             self.unblocked_at[key] = entry.at
 
-    def _judge(self, staged: StagedEntry, before: LogState) -> StagedEntry:
-        """Return what counts of an entry, as ``advance`` does."""
+    def _inspect(self, staged: StagedEntry, before: LogState) -> StagedEntry:
+        """Check an entry for violations, and index it. As in ``advance``, an invalid note has no effect."""
         entry = staged.entry
         match entry.type:
             case EntryType.STATEMENT:
                 ceremony_state = staged.state.open_ceremonies[entry.ceremony or ""]
-                said: tuple[Statement, Key] = ceremony_state.request, ceremony_state.ceremony.request_key
+                signed: tuple[Statement, Key] = ceremony_state.request, ceremony_state.ceremony.request_key
                 if entry.previous is not None:
-                    said = (
-                        ceremony_state.ceremony.decisions[-1].decision,
-                        ceremony_state.ceremony.decisions[-1].key,
-                    )
-                self.conduct.judge_statement(*said, ceremony_state, entry, before)
-                self._index(*said, entry)
+                    latest = ceremony_state.ceremony.decisions[-1]
+                    signed = latest.decision, latest.key
+                self.detector.inspect_statement(*signed, ceremony_state, entry, before)
+                self._index(*signed, entry)
             case EntryType.COMMIT | EntryType.ABORT:
-                self.conduct.judge_ending(entry, before)
-                self.store.keep_ended(before.open_ceremonies[entry.ceremony or ""], before.size)
+                self.detector.inspect_ending(entry, before)
+                self.store.cache_ended_ceremony(before.open_ceremonies[entry.ceremony or ""], before.size)
             case EntryType.NOTE:
                 try:
                     staged = apply_note(staged, self.store)
                 except QuorumsealError as error:
-                    self.conduct.refuse_note(error, entry, before)
+                    self.detector.report_invalid_note(error, entry, before)
                     return staged
                 if index_keys.COSIGNATURES not in staged.labels:
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
             case _:
-                pass  # the kernel has judged a status entry
+                pass  # The kernel has already verified all other entries.
         return staged
 
     def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
         signer, request = statement.signer, request_of(statement)
         if isinstance(statement_notes(statement), Unreadable):
-            # An honest coordinator admits these two with any notes, so one member could spoil every audit.
+            # An honest coordinator accepts rejections and key blocks with any notes. If their unreadable
+            # notes made the audit incomplete, a single member could prevent every audit from succeeding.
             if isinstance(statement, Rejection | KeyBlock):
-                self.conduct.unreadable_stops[signer].append(entry.at)
+                self.detector.unreadable_objections[signer].append(entry.at)
             else:
-                self.conduct.unreadable[f"notes that {signer} signed"].append(entry.at)
-        for label in (signed_by(signer), signed_by(key.id), *_signs_of(statement)):
+                self.detector.unreadable[f"notes that {signer} signed"].append(entry.at)
+        for label in (signed_by(signer), signed_by(key.id), *_index_keys_of(statement)):
             self.store.label(self.size, str(label))
         for content, digest in _attached_to(statement):
-            self.store.mention(
+            self.store.add_reference(
                 AttachmentReference(
                     at=entry.at, signer=signer, request=request, content=content, digest=digest
                 )
             )
 
     def pages(self) -> Iterator[LogPage]:
-        """Yield all logs again, in pages that depend on the entries alone."""
+        """Yield all logs as pages whose boundaries depend only on the entries, so they are reproducible."""
         for log in self.logs:
             entries = self.store.entries(log.first, log.first + log.size)
             yield from cut_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
 
 
-def _signs_of(statement: Statement) -> list[AuditIndexKey]:
+def _index_keys_of(statement: Statement) -> list[AuditIndexKey]:
     request = statement if isinstance(statement, Request) else None
-    holds = {
+    applies = {
         AuditIndexKey.DECISION: isinstance(statement, Decision),
         AuditIndexKey.REJECTION: isinstance(statement, Rejection),
         AuditIndexKey.EXTENSION: isinstance(statement, Extension),
@@ -203,7 +205,7 @@ def _signs_of(statement: Statement) -> list[AuditIndexKey]:
         AuditIndexKey.WAIVER: request is not None and bool(request.waivers),
         AuditIndexKey.LIFT: request is not None and bool(request.lifts),
     }
-    return [sign for sign in AuditIndexKey if holds[sign]]
+    return [index_key for index_key in AuditIndexKey if applies[index_key]]
 
 
 def _attached_to(statement: Statement) -> Iterator[tuple[AttachmentKind, str | None]]:

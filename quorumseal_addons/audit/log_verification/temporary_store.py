@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A store for one replay.  It is a nameless file, so a log of any length needs bounded memory."""
+"""Stores a replayed log in a temporary SQLite file, so that a long log does not have to fit in memory."""
 
 import sqlite3
 from collections import OrderedDict
@@ -18,12 +18,12 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, load_case, resume_case
 from quorumseal.rules.log_store import StoredEntry
 
-MAX_REMEMBERED_BYTES: Final = 24 << 20
-"""Of the entries that also stay in memory as they were read: some 1,000 releases with 16 approvals each."""
+MAX_CACHED_BYTES: Final = 24 << 20
+"""The size of the cache of parsed entries, which is enough for about 1,000 releases with 16 approvals."""
 _BYTES_PER_VALUE: Final = 16
 _MAX_RECENT_BYTES: Final = 8 << 10
 _read_recent: Final = lru_cache(maxsize=512)(read_entry)
-"""For older entries that are asked for again and again, such as a policy."""
+"""A cache for older entries that are read repeatedly, such as policies."""
 _TABLES: Final = """
     PRAGMA journal_mode = OFF;
     CREATE TABLE entries (position INTEGER PRIMARY KEY, data BLOB);
@@ -36,7 +36,7 @@ _TABLES: Final = """
 
 
 class AttachmentKind(StrEnum):
-    """What an attachment holds."""
+    """The kind of content in an attachment."""
 
     FINDINGS = "findings"
     TEXT = "text"
@@ -44,49 +44,53 @@ class AttachmentKind(StrEnum):
 
 
 class AttachmentReference(Frozen):
-    """A statement's word that an attachment belongs to it."""
+    """A reference from a logged statement to an attachment, which may or may not be available."""
 
     at: datetime
     signer: str
     request: str | None
     content: AttachmentKind
     digest: str | None
-    """None where an approval names no findings."""
+    """The attachment's digest, or None if an approval does not refer to any findings."""
 
 
 class TemporaryStore:
-    """Entries by their labels, and attachments by their digests."""
+    """A log store for one audit, which looks up entries by index key and attachments by digest."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._run = database.execute
-        self._remembered: OrderedDict[int, StoredEntry] = OrderedDict()
-        self._remembered_bytes = 0
+        self._cache: OrderedDict[int, StoredEntry] = OrderedDict()
+        self._cached_bytes = 0
         self._ended: dict[str, tuple[CeremonyState, int]] = {}
-        """Each case as it stood before its end, and where that is, while its request is remembered."""
+        """Maps a cached request to its ceremony just before it ended, and the position of the final entry."""
         database.executescript(_TABLES)
 
     def add(self, logged: StoredEntry, labels: Iterable[str]) -> None:
+        """Store an entry and its index keys."""
         self._run("INSERT INTO entries VALUES (?, ?)", (logged.position, logged.entry.data))
         for label in labels:
             self.label(logged.position, label)
-        self._remember(logged)
+        self._add_to_cache(logged)
 
-    def keep_ended(self, ceremony_state: CeremonyState, position: int) -> None:
-        """Spare every question the signatures that the replay has verified."""
-        if ceremony_state.chain[0].position in self._remembered:
+    def cache_ended_ceremony(self, ceremony_state: CeremonyState, position: int) -> None:
+        """Cache a ceremony that is ending, so that queries do not have to verify its signatures again."""
+        if ceremony_state.chain[0].position in self._cache:
             self._ended[ceremony_state.request.digest] = ceremony_state, position
 
-    def case(self, request: str) -> CeremonyState:
+    def ceremony(self, request: str) -> CeremonyState:
+        """Return the ceremony of the request with the given digest."""
         return (
             resume_case(self, *self._ended[request]) if request in self._ended else load_case(self, request)
         )
 
     def label(self, position: int, label: str) -> None:
+        """Add an index key to the entry at the given position."""
         self._run("INSERT OR IGNORE INTO labels VALUES (?, ?)", (label, position))
 
     def find(
         self, label: str, *, newest: int | None = None, before: int | None = None
     ) -> Sequence[StoredEntry]:
+        """Return entries with an index key, oldest first. See ``LogHistory.find``."""
         query = "SELECT position FROM labels WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?"
         limits = MAX_INTEGER if before is None else before, -1 if newest is None else newest
         return [
@@ -94,72 +98,85 @@ class TemporaryStore:
         ]
 
     def scan(self, label: str, start: int = 0) -> Iterator[StoredEntry]:
-        """Yield the entries with a label one by one, the oldest first."""
+        """Lazily yield the entries that have an index key, in order, beginning at position ``start``."""
         query = "SELECT position FROM labels WHERE label = ? AND position >= ? ORDER BY position"
         return (self._load(position) for (position,) in self._run(query, (label, start)))
 
     def entries(self, start: int, end: int) -> Iterator[bytes]:
+        """Yield the serialized entries from position ``start`` up to but not including ``end``."""
         query = "SELECT data FROM entries WHERE position >= ? AND position < ? ORDER BY position"
         return (data for (data,) in self._run(query, (start, end)))
 
     def _load(self, position: int) -> StoredEntry:
-        if position in self._remembered:
-            return self._remembered[position]
+        if position in self._cache:
+            return self._cache[position]
         (data,) = self.entries(position, position + 1)
         read = _read_recent if len(data) <= _MAX_RECENT_BYTES else read_entry
         return StoredEntry(position=position, entry=read(data))
 
-    def _remember(self, logged: StoredEntry) -> None:
-        """The newest stay.  If questions could push them out, each pass over a long log would find none."""
-        self._remembered[logged.position] = logged
-        self._remembered_bytes += _weigh(logged)
-        while self._remembered_bytes > MAX_REMEMBERED_BYTES:
-            _, oldest = self._remembered.popitem(last=False)
-            self._remembered_bytes -= _weigh(oldest)
+    def _add_to_cache(self, logged: StoredEntry) -> None:
+        """Cache a new entry, and evict the oldest entries if the cache is full.
+
+        Reads never change the cache. With an LRU cache, every scan of a long log would miss on every entry.
+        """
+        self._cache[logged.position] = logged
+        self._cached_bytes += _estimate_size(logged)
+        while self._cached_bytes > MAX_CACHED_BYTES:
+            _, oldest = self._cache.popitem(last=False)
+            self._cached_bytes -= _estimate_size(oldest)
             self._ended.pop(oldest.entry.ceremony or "", None)
 
-    def mention(self, mention: AttachmentReference) -> None:
-        row = mention.at.timestamp(), mention.signer, mention.request, str(mention.content), mention.digest
+    def add_reference(self, reference: AttachmentReference) -> None:
+        """Record that a statement refers to an attachment."""
+        row = (
+            reference.at.timestamp(),
+            reference.signer,
+            reference.request,
+            str(reference.content),
+            reference.digest,
+        )
         self._run("INSERT INTO mentions VALUES (?, ?, ?, ?, ?)", row)
 
-    def mentions(self) -> Iterator[AttachmentReference]:
+    def references(self) -> Iterator[AttachmentReference]:
+        """Yield all references to attachments, in log order."""
         for seconds, signer, request, content, digest in self._run("SELECT * FROM mentions ORDER BY rowid"):
             at = datetime.fromtimestamp(seconds, UTC)
             yield AttachmentReference(
                 at=at, signer=signer, request=request, content=AttachmentKind(content), digest=digest
             )
 
-    def keep(self, attachment: Attachment) -> None:
-        """Only the digest of its own bytes finds it, so one that was changed is missing."""
+    def add_attachment(self, attachment: Attachment) -> None:
+        """Store an attachment under the digest of its content, so a modified attachment counts as missing."""
         self._run("INSERT OR IGNORE INTO attachments VALUES (?, ?)", (attachment.digest, attachment.data))
 
     def has_attachment(self, digest: str) -> bool:
         return bool(self._run("SELECT 1 FROM attachments WHERE digest = ?", (digest,)).fetchall())
 
     def use_attachment(self, digest: str) -> Attachment | None:
+        """Return an attachment if it is available, and mark it for inclusion in an audit pack."""
         self._run("INSERT OR IGNORE INTO used VALUES (?)", (digest,))
         found = self._run("SELECT data FROM attachments WHERE digest = ?", (digest,)).fetchall()
         return Attachment(data=found[0][0]) if found else None
 
     def used_attachments(self) -> Iterator[Attachment]:
-        """Yield those that some answer rests on; a pack has no others."""
+        """Yield the attachments that queries have used. An audit pack contains only these attachments."""
         query = "SELECT data FROM used JOIN attachments USING (digest) ORDER BY used.digest"
         return (Attachment(data=data) for (data,) in self._run(query))
 
 
-def _weigh(logged: StoredEntry) -> int:
-    """A value of three bytes takes twenty times that once it is read, so values count beside bytes."""
+def _estimate_size(logged: StoredEntry) -> int:
+    """Estimate a parsed entry's memory use, which includes a fixed overhead for each JSON value."""
     data = logged.entry.data
     return len(data) + _BYTES_PER_VALUE * sum(map(data.count, b",[{"))
 
 
 @contextmanager
-def open_scratch() -> Iterator[TemporaryStore]:
+def open_temporary_store() -> Iterator[TemporaryStore]:
+    """Open an empty store whose file is deleted automatically."""
     try:
         with closing(sqlite3.connect("", isolation_level=None)) as database:
             yield TemporaryStore(database)
     except sqlite3.OperationalError as error:
         reason = f"The audit cannot write its temporary file: {error}"
-        raise UserFacingError(
-            "usage.file", reason, "Make room, or name another directory in TMPDIR."
-        ) from None
+        next_step = "Free up disk space, or set TMPDIR to another directory."
+        raise UserFacingError("usage.file", reason, next_step) from None

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The questions that an auditor can ask, and their answers.
+"""The queries that an auditor can run on a verified log.
 
-``questions`` is the table of all that can be asked; the answers about releases, exceptions, warnings, keys
-and the organization each give ``rows``.  The ``summary`` of ``audit check`` and the tables of a pack are made
-of the same rows, so one thing has one count.
+``catalog`` lists all queries. Each query is a function in one of the ``*_report`` modules that takes an
+``AuditContext`` and yields ``rows``. A row has a sentence for people and named cells for CSV and JSON output.
+
+``summary`` collects the rows that are rule violations or exceptions. ``audit check``, ``audit query``, and
+the tables in an audit pack all use the same rows, so their counts always agree.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All that an auditor can ask."""
+"""The list of audit queries, with their descriptions, columns, and implementations."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -17,106 +17,109 @@ from quorumseal_addons.audit.queries.rows import AuditRow
 
 
 class AuditQuery(Frozen, kw_only=False):
-    """A question, without what answers it."""
+    """The help text, labels, and CSV columns of a query."""
 
-    asks: str
+    description: str
     noun: str
-    """What one row is."""
+    """The name for one result row, such as ``waiver``."""
     plural: str
     columns: str
+    """The names of the CSV columns, separated by spaces."""
     heading: str = ""
-    """``audit check`` asks those that have one."""
+    """The section heading in ``audit check``, which runs only the queries that have a heading."""
 
 
 _REQUEST: Final = "release action requester approvers why"
 _RELEASE: Final = "release state action requester approvals warnings waivers files why"
 
 # fmt: off
-QUESTIONS: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
+QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
     "releases": (
-        AuditQuery("what was asked for, and how does it stand?", "release", "releases", _RELEASE),
+        AuditQuery("Requested releases and their status", "release", "releases", _RELEASE),
         releases_report.list_releases,
     ),
     "approvals": (
-        AuditQuery("who approved or rejected what?", "decision", "decisions",
+        AuditQuery("Who approved or rejected each request", "decision", "decisions",
               "release action signer decision roles checks despite passkey key why renews"),
         releases_report.list_decisions,
     ),
     "people": (
-        AuditQuery("who had which roles, and when?", "set of roles", "sets of roles",
+        AuditQuery("Who had which roles, and when", "role assignment", "role assignments",
               "name machine roles root until last_signed"),
         organization_report.list_people,
     ),
     "breaches": (
-        AuditQuery("which rules did the coordinator break?", "breach", "breaches", "code position",
-              "The coordinator broke its rules"),
-        exceptions.list_breaches,
+        AuditQuery("Rule violations by the coordinator", "rule violation", "rule violations", "code position",
+              "Rule violations by the coordinator"),
+        exceptions.list_violations,
     ),
     "keys": (
-        AuditQuery("whose key was stolen, and what rested on it?", "lost key", "lost keys",
+        AuditQuery("Lost or stolen keys, and the releases that depended on them", "lost key", "lost keys",
               "owner keys blockers blocked_at unblocked_at revoked_at good_until rested_on_it approved_again "
               "still_void why",
               "Lost or stolen keys"),
         keys_report.list_lost_keys,
     ),
     "logs": (
-        AuditQuery("was a new log started, and what did it drop?", "new log", "new logs",
+        AuditQuery("New logs that were started, and what they omitted", "new log", "new logs",
               "origin signers dropped unseen", "New logs"),
         organization_report.list_new_logs,
     ),
     "break-glass": (
-        AuditQuery("was each ratified, and reported on?", "break-glass request", "break-glass requests",
-              f"{_REQUEST} ending ratified_at reported_at report", "Break-glass"),
+        AuditQuery("Break-glass releases, their ratifications, and their reports", "break-glass request",
+              "break-glass requests", f"{_REQUEST} ending ratified_at reported_at report",
+              "Break-glass requests"),
         exceptions.list_break_glass,
     ),
     "policies": (
-        AuditQuery("how did the rules change, and what became weaker?", "policy", "policies",
-              "signers weaker other_changes digest", "Weakened policies and new keys"),
+        AuditQuery("Changes to the policy", "policy", "policies",
+              "signers weaker other_changes digest", "Policy changes and new keys"),
         organization_report.list_policies,
     ),
     "warnings": (
-        AuditQuery("what was approved despite warnings, by whom and why?", "request approved despite warnings",
-              "requests approved despite warnings", f"{_REQUEST} warned despite reasons found unknown",
-              "Approved despite warnings"),
+        AuditQuery("Warnings that approvers accepted, and their reasons", "request with accepted warnings",
+              "requests with accepted warnings", f"{_REQUEST} warned despite reasons found unknown",
+              "Approved with warnings"),
         warnings_report.list_warnings,
     ),
     "disagreements": (
-        AuditQuery("where did two agents find different things?", "disagreement", "disagreements",
-              f"{_REQUEST} differ found unknown", "Agents found different things"),
+        AuditQuery("Requests for which agents reported different findings", "disagreement", "disagreements",
+              f"{_REQUEST} differ found unknown", "Agents reported different findings"),
         warnings_report.list_disagreements,
     ),
     "waivers": (
-        AuditQuery("what was approved without a check?", "waiver", "waivers", f"{_REQUEST} checks", "Waivers"),
+        AuditQuery("Checks that were waived", "waiver", "waivers", f"{_REQUEST} checks", "Waivers"),
         exceptions.list_waivers,
     ),
     "retries": (
-        AuditQuery("what was approved though somebody had rejected it?", "overruled rejection",
+        AuditQuery("Releases that were approved after a rejection", "overruled rejection",
               "overruled rejections", f"{_REQUEST} rejected_by", "Approved after a rejection"),
         exceptions.list_retries,
     ),
     "revocations": (
-        AuditQuery("what was held or revoked?", "hold or revocation", "holds and revocations",
+        AuditQuery("Releases that were put on hold or revoked", "hold or revocation", "holds and revocations",
               f"{_REQUEST} until", "Holds and revocations"),
         exceptions.list_revocations,
     ),
     "lifts": (
-        AuditQuery("what was released again after that?", "lift", "lifts", f"{_REQUEST} lifted", "Lifts"),
+        AuditQuery("Holds and revocations that were lifted", "lift", "lifts", f"{_REQUEST} lifted",
+              "Lifted holds and revocations"),
         exceptions.list_lifts,
     ),
     "extensions": (
-        AuditQuery("which deadlines were moved?", "extension", "extensions", "release signer deadline",
+        AuditQuery("Deadlines that were extended", "extension", "extensions", "release signer deadline",
               "Extensions"),
         exceptions.list_extensions,
     ),
     "missing": (
-        AuditQuery("which findings and texts are gone?", "missing attachment", "missing attachments",
+        AuditQuery("Findings and comments that are missing", "missing attachment", "missing attachments",
               "about signer content digest", "Missing attachments"),
         exceptions.list_missing,
     ),
 }
-SIGNED: Final = AuditQuery("what did a person, or a key, sign?", "signature", "signatures",
+SIGNED: Final = AuditQuery("Everything that a signer or a key has signed", "signature", "signatures",
                       "signer what release needed key")
-SAMPLE: Final = AuditQuery("which approved releases shall I look at?", "release drawn", "releases drawn",
-                      f"{_RELEASE} rank")
-"""These two take a word: a name or a key, and a seed."""
+SAMPLE: Final = AuditQuery("A reproducible sample of approved releases", "sampled release",
+                      "sampled releases", f"{_RELEASE} rank")
+"""``SIGNED`` and ``SAMPLE`` are not in ``QUERIES`` because they take an argument."""
 # fmt: on

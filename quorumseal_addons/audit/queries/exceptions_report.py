@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What people lawfully bent, and what the coordinator broke.  Each row wants an explanation."""
+"""Queries for the coordinator's rule violations, and for exceptions such as break-glass releases."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -18,14 +18,15 @@ from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.log_verification.formatting import find_request, request_text
+from quorumseal_addons.audit.log_verification.formatting import ending_text, find_request, request_text
 from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind, AttachmentReference
 from quorumseal_addons.audit.queries.rows import AuditRow, Cell, texts
 
 
-def list_breaches(audit: AuditContext) -> Iterator[AuditRow]:
-    for violation in audit.breaches:
+def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each rule violation by the coordinator."""
+    for violation in audit.violations:
         yield AuditRow(
             at=violation.at,
             mark=Severity.CRITICAL,
@@ -35,29 +36,27 @@ def list_breaches(audit: AuditContext) -> Iterator[AuditRow]:
 
 
 def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
-    """Texts can be erased on purpose.  But without findings, nobody knows what an approver was warned of."""
-    for reference in audit.store.mentions():
+    """Yield a row for each missing text or findings attachment.
+
+    A missing text is only a warning, because texts can be erased on purpose. Missing findings are critical,
+    because without them no one can tell which warnings an approver saw.
+    """
+    for reference in audit.store.references():
         if not audit.period.has(reference.at) or reference.content is AttachmentKind.EVIDENCE:
             continue
         if reference.content is AttachmentKind.FINDINGS:
-            severity, is_missing, verb = (
-                Severity.CRITICAL,
-                MISSING_FINDINGS in findings_of(reference, audit),
-                "found in",
-            )
+            severity, noun = Severity.CRITICAL, "findings"
+            is_missing = MISSING_FINDINGS in findings_of(reference, audit)
         else:
-            severity, is_missing, verb = (
-                Severity.WARNING,
-                not audit.attachments([reference.digest or ""]),
-                "wrote about",
-            )
+            severity, noun = Severity.WARNING, "comments"
+            is_missing = not audit.attachments([reference.digest or ""])
         if is_missing:
             request = find_request(reference.request, audit.store)
             about = request_text(request) if request else "a block"
             yield AuditRow(
                 at=reference.at,
-                mark=Severity.UNKNOWN if audit.may_lack(reference.digest) else severity,
-                says=f"What {reference.signer} {verb} {about} is missing, or cannot be read",
+                mark=Severity.UNKNOWN if audit.is_omitted(reference.digest) else severity,
+                says=f"{reference.signer}'s {noun} on {about} are missing or unreadable",
                 cells={
                     "about": about,
                     "signer": reference.signer,
@@ -67,42 +66,40 @@ def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
             )
 
 
-def findings_of(mention: AttachmentReference, audit: AuditContext) -> tuple[Finding, ...]:
-    return AttachmentSet(audit.attachments([mention.digest or ""])).read_findings(mention.digest)
+def findings_of(reference: AttachmentReference, audit: AuditContext) -> tuple[Finding, ...]:
+    """Return the findings that a reference points to, or ``MISSING_FINDINGS`` if they are unavailable."""
+    return AttachmentSet(audit.attachments([reference.digest or ""])).read_findings(reference.digest)
 
 
 def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
-    for ceremony_state in audit.cases(AuditIndexKey.BREAK_GLASS):
+    """Yield a row for each break-glass request, with the status of its ratification and incident report."""
+    for ceremony_state in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
         if not audit.period.has(_date_of(ceremony_state)):
             continue
-        reports = [
-            declaration
-            for declaration in ceremony_state.declared
-            if isinstance(declaration.declaration, Report)
-        ]
-        ratified_at, reported_at = (
-            _find_ratification(ceremony_state, audit),
-            reports[0].at if reports else None,
-        )
+        reports = [logged for logged in ceremony_state.declared if isinstance(logged.declaration, Report)]
+        ratified_at = _find_ratification(ceremony_state, audit)
+        reported_at = reports[0].at if reports else None
         if ceremony_state.is_committed:
-            ratification = _word_ratification(ceremony_state, ratified_at, audit)
-            report = _word_report(ceremony_state, reported_at, audit)
+            ratification = _ratification_status(ceremony_state, ratified_at, audit)
+            report = _report_status(ceremony_state, reported_at, audit)
             severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
             duties = f"{ratification[1]}; {report[1]}"
-            says = f"{_approvers_text(ceremony_state)} released {ceremony_state.release} by break-glass: {duties}"
+            says = (
+                f"{_approvers_text(ceremony_state)} approved {request_text(ceremony_state.request)}: {duties}"
+            )
         else:
-            ended = "is open" if ceremony_state.ending is None else f"ended as {ceremony_state.ending}"
+            ended = f"{'was' if ceremony_state.ending else 'is'} {ending_text(ceremony_state.ending)}"
             by = (
-                f" ({names_text(sorted(ceremony_state.objectors))})"
+                f" by {names_text(sorted(ceremony_state.objectors))}"
                 if ceremony_state.ending is EndReason.REJECTED
                 else ""
             )
-            severity, says = (
-                Severity.WARNING,
-                f"{_requester(ceremony_state)}'s break-glass of {ceremony_state.release} {ended}{by}",
+            severity = Severity.WARNING
+            says = (
+                f"{_requester(ceremony_state)}'s break-glass request for {ceremony_state.release} {ended}{by}"
             )
         written = [(report.signer, audit.text(report.text)) for report in ceremony_state.declarations(Report)]
-        row = describe_case(
+        row = describe_ceremony(
             ceremony_state,
             audit,
             says,
@@ -112,12 +109,12 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
             reported_at=reported_at,
             report=written[0][1] if written else None,
         )
-        told = (f"{name} reports: {text}" for name, text in written[:1] if text)
-        yield replace(row, wrote=(*row.wrote, *told))
+        quotes = (f"{name} reports: {text}" for name, text in written[:1] if text)
+        yield replace(row, wrote=(*row.wrote, *quotes))
 
 
 def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> datetime | None:
-    """Nothing links the two but their version and their files."""
+    """Return when a break-glass release was ratified by a regular approval of the same version and files."""
     request, after = ceremony_state.request, ceremony_state.chain[-1].position
     for other in (
         cases_of(audit.store, request.product, request.version) if ceremony_state.is_committed else ()
@@ -132,66 +129,67 @@ def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> da
     return None
 
 
-def _word_ratification(
+def _ratification_status(
     ceremony_state: CeremonyState, ratified_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
     until = ceremony_state.ceremony.until or audit.at
     if ratified_at is not None:
-        return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had lapsed"
+        return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had expired"
     if standing_of(ceremony_state, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
-        return Severity.WARNING, "revoked since"
+        return Severity.WARNING, "later revoked"
     return (
         (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
     )
 
 
-def _word_report(
+def _report_status(
     ceremony_state: CeremonyState, reported_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
-    """By the settings of its own time: a later policy does not make a late report timely."""
+    """Return the severity and status of a break-glass release's incident report.
+
+    The deadline comes from the policy at the time of the release, so a later policy cannot extend it.
+    """
     settings = settings_of(ceremony_state.ceremony.policy)
     if isinstance(settings, Unreadable):
-        status = "not reported" if reported_at is None else "reported"
+        status = "no incident report" if reported_at is None else "incident report submitted"
         return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
     due = _date_of(ceremony_state) + settings.report_within
     if reported_at is not None:
-        return Severity.WARNING, "reported" if reported_at < due else "reported late"
-    return (
-        (Severity.WARNING, "not reported yet")
-        if audit.at < due
-        else (Severity.CRITICAL, "its report is overdue")
-    )
+        return Severity.WARNING, f"incident report submitted{'' if reported_at < due else ' late'}"
+    if audit.at < due:
+        return Severity.WARNING, "no incident report yet"
+    return Severity.CRITICAL, "incident report overdue"
 
 
 def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
-    for ceremony_state in audit.committed(audit.cases(AuditIndexKey.WAIVER)):
+    """Yield a row for each request that was approved with waived checks."""
+    for ceremony_state in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
         checks = tuple(sorted(ceremony_state.request.waivers))
-        says = f"{_approvers_text(ceremony_state)} approved {request_text(ceremony_state.request)} without {names_text(checks)}"
-        yield describe_case(ceremony_state, audit, says, checks=checks)
+        what = f"{request_text(ceremony_state.request)} with a waiver for {names_text(checks)}"
+        says = f"{_approvers_text(ceremony_state)} approved {what}"
+        yield describe_ceremony(ceremony_state, audit, says, checks=checks)
 
 
 def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
-    for ceremony_state in audit.committed(audit.cases(AuditIndexKey.LIFT)):
+    """Yield a row for each approved release that lifted a hold or a revocation."""
+    for ceremony_state in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
         stops = audit.store.find(index_keys.revocations(ceremony_state.request.product))
         requests = {stored.entry.digest: find_request(stored.entry.ceremony, audit.store) for stored in stops}
         named = (requests.get(lifted) for lifted in sorted(ceremony_state.request.lifts))
-        lifted = tuple(
-            request_text(request) if request else "something that this log lacks" for request in named
-        )
-        says = f"{_approvers_text(ceremony_state)} approved {ceremony_state.release}, and lifted {names_text(lifted)}"
-        yield describe_case(ceremony_state, audit, says, lifted=lifted)
+        lifted = tuple(request_text(request) if request else "an entry not in this log" for request in named)
+        what = f"{ceremony_state.release}, which lifted {names_text(lifted)}"
+        says = f"{_approvers_text(ceremony_state)} approved {what}"
+        yield describe_ceremony(ceremony_state, audit, says, lifted=lifted)
 
 
 def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
-    """A rejection ends one request, and nothing keeps the requester from asking other people next."""
-    refused = (
-        ceremony_state
-        for ceremony_state in audit.cases(AuditIndexKey.REJECTION)
-        if ceremony_state.request.action.releases and ceremony_state.objectors
-    )
-    for product, version in dict.fromkeys(
-        (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in refused
-    ):
+    """Yield a row for each version that was approved after someone had rejected it.
+
+    A rejection ends only one request, so the requester can submit another and ask different approvers.
+    """
+    ceremonies = audit.ceremonies(AuditIndexKey.REJECTION)
+    rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
+    for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
         objectors: set[str] = set()
         for ceremony_state in cases_of(audit.store, product, version):
             if not ceremony_state.request.action.releases:
@@ -202,38 +200,45 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
                     who = tuple(sorted(objectors))
                     what = f"{request_text(ceremony_state.request)}, which {names_text(who)} had rejected"
                     says = f"{_approvers_text(ceremony_state)} approved {what}"
-                    yield describe_case(ceremony_state, audit, says, rejected_by=who)
+                    yield describe_ceremony(ceremony_state, audit, says, rejected_by=who)
                 objectors = set()
 
 
 def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
-    for ceremony_state in audit.cases(AuditIndexKey.EXTENSION):
+    """Yield a row for each extension of a request's deadline."""
+    for ceremony_state in audit.ceremonies(AuditIndexKey.EXTENSION):
         for declaration in ceremony_state.declared:
-            if isinstance(said := declaration.declaration, Extension) and audit.period.has(declaration.at):
+            if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
+                declaration.at
+            ):
+                deadline = f"the deadline for {request_text(ceremony_state.request)}"
                 yield AuditRow(
                     at=declaration.at,
                     mark=Severity.WARNING,
-                    says=f"{said.signer} extended {request_text(ceremony_state.request)} to {time_text(said.deadline)}",
+                    says=f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}",
                     cells={
                         "release": ceremony_state.release,
-                        "signer": said.signer,
-                        "deadline": said.deadline,
+                        "signer": statement.signer,
+                        "deadline": statement.deadline,
                     },
                 )
 
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
-    for ceremony_state in audit.committed(audit.cases(index_keys.revocations())):
+    """Yield a row for each approved hold or revocation."""
+    for ceremony_state in audit.committed(audit.ceremonies(index_keys.revocations())):
         until = ceremony_state.ceremony.until
         what = (
             f"revoked {ceremony_state.release}"
             if until is None
-            else f"held {ceremony_state.release} until {time_text(until)}"
+            else f"put {ceremony_state.release} on hold until {time_text(until)}"
         )
-        yield describe_case(ceremony_state, audit, f"{_approvers_text(ceremony_state)} {what}", until=until)
+        yield describe_ceremony(
+            ceremony_state, audit, f"{_approvers_text(ceremony_state)} {what}", until=until
+        )
 
 
-def describe_case(
+def describe_ceremony(
     ceremony_state: CeremonyState,
     audit: AuditContext,
     says: str,
@@ -241,7 +246,8 @@ def describe_case(
     /,
     **cells: Cell,
 ) -> AuditRow:
-    why = (
+    """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
+    reason = (
         UNREADABLE_TEXT
         if isinstance(ceremony_state.notes, Unreadable)
         else audit.text(ceremony_state.notes.reason)
@@ -250,13 +256,13 @@ def describe_case(
         at=_date_of(ceremony_state),
         mark=severity,
         says=says,
-        wrote=texts(why and f"{ceremony_state.request.signer}: {why}"),
+        wrote=texts(reason and f"{ceremony_state.request.signer}: {reason}"),
         cells={
             "release": ceremony_state.release,
             "action": str(ceremony_state.request.action),
             "requester": _requester(ceremony_state),
             "approvers": _approvers(ceremony_state),
-            "why": why,
+            "why": reason,
             **cells,
         },
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whose key was lost or stolen, what rested on it, and what a person or a key has signed."""
+"""Queries for lost or stolen keys, and for everything that a signer or a key has signed."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Set
@@ -30,42 +30,48 @@ from quorumseal_addons.audit.queries.rows import AuditRow, texts
 
 
 class KeyIncident(Frozen):
-    """What became of a key.  The keys of one laptop share it, and so are told as one."""
+    """The history of a key that was blocked or revoked, or that someone asked to block."""
 
     owner: str
     asked_at: datetime | None = None
     blockers: frozenset[str] = frozenset()
     reason: str | None = None
-    """The digest of the first that was given."""
+    """The digest of the attachment with the first reason that was given for blocking the key."""
     blocked_at: datetime | None = None
     unblocked_at: datetime | None = None
-    """Set only if the key was not blocked again afterward."""
+    """Set only if the key was not blocked reapproved afterward."""
     revoked_at: datetime | None = None
     good_until: str | None = None
 
 
 def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each incident. Keys that were lost together, such as on one laptop, share a row."""
     together: dict[tuple[str, datetime | None], dict[str, KeyIncident]] = defaultdict(dict)
-    for key, loss in _find_losses(audit).items():
-        together[loss.owner, loss.asked_at or loss.revoked_at][key] = loss
-    for losses in together.values():
-        # An agent's key may only have been dropped, so the key that fared worst speaks for all.
-        loss = max(losses.values(), key=_severity)
+    for key, incident in _find_incidents(audit).items():
+        together[incident.owner, incident.asked_at or incident.revoked_at][key] = incident
+    for incidents in together.values():
+        # An agent key may have been removed instead of revoked, so describe the key with the worst outcome.
+        incident = max(incidents.values(), key=_severity)
         times = [
             instant
-            for instant in (loss.asked_at, loss.blocked_at, loss.unblocked_at, loss.revoked_at)
+            for instant in (
+                incident.asked_at,
+                incident.blocked_at,
+                incident.unblocked_at,
+                incident.revoked_at,
+            )
             if instant
         ]
         if within := [instant for instant in times if audit.period.has(instant)]:
-            yield _describe(loss, losses.keys(), within[0], audit)
+            yield _describe(incident, incidents.keys(), within[0], audit)
 
 
-def _severity(loss: KeyIncident) -> tuple[bool, bool, bool]:
-    return bool(loss.revoked_at), bool(loss.blocked_at), not loss.unblocked_at
+def _severity(incident: KeyIncident) -> tuple[bool, bool, bool]:
+    return bool(incident.revoked_at), bool(incident.blocked_at), not incident.unblocked_at
 
 
-def _find_losses(audit: AuditContext) -> dict[str, KeyIncident]:
-    losses: dict[str, KeyIncident] = {}
+def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
+    incidents: dict[str, KeyIncident] = {}
     for logged, block in all_blocks(audit.store):
         for key in sorted(block.keys):
             first = KeyIncident(
@@ -74,93 +80,96 @@ def _find_losses(audit: AuditContext) -> dict[str, KeyIncident]:
                 blocked_at=audit.replay.blocked_at.get(key),
                 unblocked_at=audit.replay.unblocked_at.get(key),
             )
-            loss = losses.get(key, first)
-            losses[key] = replace(
-                loss, blockers=loss.blockers | {block.signer}, reason=loss.reason or block.reason
+            incident = incidents.get(key, first)
+            incidents[key] = replace(
+                incident, blockers=incident.blockers | {block.signer}, reason=incident.reason or block.reason
             )
     for adopted in audit.policies():
         for revoked in adopted.policy.revoked_keys:
-            owner = audit.owners[revoked.id][0] if revoked.id in audit.owners else "somebody unknown"
-            loss = losses.get(revoked.id, KeyIncident(owner=owner))
-            revoked_at = loss.revoked_at or adopted.entry.at
-            losses[revoked.id] = replace(loss, revoked_at=revoked_at, good_until=revoked.good_until)
-    return losses
+            owner = audit.owners[revoked.id][0] if revoked.id in audit.owners else "an unknown signer"
+            incident = incidents.get(revoked.id, KeyIncident(owner=owner))
+            revoked_at = incident.revoked_at or adopted.entry.at
+            incidents[revoked.id] = replace(incident, revoked_at=revoked_at, good_until=revoked.good_until)
+    return incidents
 
 
-def _describe(loss: KeyIncident, keys: Set[str], at: datetime, audit: AuditContext) -> AuditRow:
+def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditContext) -> AuditRow:
     steps = []
-    if loss.blockers:
-        who = names_text(sorted(loss.blockers))
+    if incident.blockers:
+        who = names_text(sorted(incident.blockers))
         steps.append(
-            f"{who} blocked it" if loss.blocked_at else f"{who} asked to block it, which was not enough"
+            f"{who} blocked it" if incident.blocked_at else f"{who} voted to block it, without a quorum"
         )
-    if loss.revoked_at:
-        steps.append(f"the root revoked it on {day_text(loss.revoked_at)}")
-    elif loss.unblocked_at:
-        steps.append(f"the root unblocked it on {day_text(loss.unblocked_at)}")
-    elif loss.blocked_at:
-        steps.append("it is not revoked, so consumers count all that it signed")
-    rested = {
-        ceremony_state.release: ceremony_state.request for ceremony_state in _find_resting(loss, keys, audit)
+    if incident.revoked_at:
+        steps.append(f"the policy administrators revoked it on {day_text(incident.revoked_at)}")
+    elif incident.unblocked_at:
+        steps.append(f"the policy administrators unblocked it on {day_text(incident.unblocked_at)}")
+    elif incident.blocked_at:
+        steps.append("it has not been revoked, so consumers still accept all of its signatures")
+    dependent = {
+        ceremony_state.release: ceremony_state.request
+        for ceremony_state in _find_dependent_releases(incident, keys, audit)
     }
     states = {
-        name: audit.record(request.product, request.version).verdict for name, request in rested.items()
+        name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
     }
-    void = tuple(name for name, verdict in states.items() if verdict.condition is Validity.REVOKED_KEY)
-    again = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.PUBLISHED)
+    invalid = tuple(name for name, verdict in states.items() if verdict.condition is Validity.REVOKED_KEY)
+    reapproved = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.PUBLISHED)
     lists = {
-        f"{count_text(len(rested), 'release')} rested on it": tuple(rested),
-        "Approved again": again,
-        "Neither approved again nor revoked": void,
+        f"{count_text(len(dependent), 'release')} depended on the key": tuple(dependent),
+        "Reapproved": reapproved,
+        "Neither reapproved nor revoked": invalid,
     }
-    why, last_good = audit.text(loss.reason), _find_last_good(loss, audit)
+    reason, last_good = audit.text(incident.reason), _find_last_good(incident, audit)
     counts = (
-        f"What it signed counts up to {time_text(last_good.entry.at)}"
+        f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
         if last_good
-        else "Nothing that it signed counts"
+        else "None of the key's signatures are valid"
     )
     return AuditRow(
         at=at,
         mark=Severity.CRITICAL
-        if void or (loss.blocked_at and not (loss.revoked_at or loss.unblocked_at))
+        if invalid or (incident.blocked_at and not (incident.revoked_at or incident.unblocked_at))
         else Severity.WARNING,
-        says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
+        says=f"{incident.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
         details=(
-            *([counts] if loss.revoked_at else []),
+            *([counts] if incident.revoked_at else []),
             *(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
         ),
-        wrote=texts(why),
+        wrote=texts(reason),
         cells={
-            "owner": loss.owner,
+            "owner": incident.owner,
             "keys": tuple(sorted(_fingerprint_of(key, audit) for key in keys)),
-            "blockers": tuple(sorted(loss.blockers)),
-            "blocked_at": loss.blocked_at,
-            "unblocked_at": loss.unblocked_at,
-            "revoked_at": loss.revoked_at,
+            "blockers": tuple(sorted(incident.blockers)),
+            "blocked_at": incident.blocked_at,
+            "unblocked_at": incident.unblocked_at,
+            "revoked_at": incident.revoked_at,
             "good_until": last_good.entry.at if last_good else None,
-            "rested_on_it": tuple(rested),
-            "approved_again": again,
-            "still_void": void,
-            "why": why,
+            "rested_on_it": tuple(dependent),
+            "approved_again": reapproved,
+            "still_void": invalid,
+            "why": reason,
         },
     )
 
 
 def _fingerprint_of(key: str, audit: AuditContext) -> str:
-    """People know a key by what ``join`` and ``policy show`` print, and not by its id."""
+    """Return a key's fingerprint, because ``join`` and ``policy show`` display fingerprints, not key IDs."""
     return fingerprint(audit.owners[key][1]) if key in audit.owners else key
 
 
-def _find_last_good(loss: KeyIncident, audit: AuditContext) -> StoredEntry | None:
-    found = audit.store.find(index_keys.head(loss.good_until)) if loss.good_until else ()
+def _find_last_good(incident: KeyIncident, audit: AuditContext) -> StoredEntry | None:
+    found = audit.store.find(index_keys.head(incident.good_until)) if incident.good_until else ()
     return found[-1] if found else None
 
 
-def _find_resting(loss: KeyIncident, keys: Set[str], audit: AuditContext) -> Iterator[CeremonyState]:
-    """Yield the releases between theft and revocation that are not approved without these keys."""
-    if loss.good_until is None or (revoked_at := loss.revoked_at) is None:
+def _find_dependent_releases(
+    incident: KeyIncident, keys: Set[str], audit: AuditContext
+) -> Iterator[CeremonyState]:
+    """Yield the releases that depend on these keys and were approved between the theft and the revocation."""
+    if incident.good_until is None or (revoked_at := incident.revoked_at) is None:
         return
-    start = last_good.position + 1 if (last_good := _find_last_good(loss, audit)) else 0
+    start = last_good.position + 1 if (last_good := _find_last_good(incident, audit)) else 0
     commits = takewhile(
         lambda stored: stored.entry.at <= revoked_at, audit.store.scan(index_keys.COMMITS, start)
     )
@@ -181,17 +190,24 @@ def _find_resting(loss: KeyIncident, keys: Set[str], audit: AuditContext) -> Ite
                     *witnesses,
                 )
             }
-            falls = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
-            if used & keys & validity.void_keys and (falls or validity.condition is Validity.REVOKED_KEY):
+            loses_quorum = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
+            if used & keys & validity.void_keys and (
+                loses_quorum or validity.condition is Validity.REVOKED_KEY
+            ):
                 yield ceremony_state
 
 
 def list_signed(audit: AuditContext, who: str) -> Iterator[AuditRow]:
-    """Yield what a signer has signed with any key that they ever had, or what one key has."""
+    """Yield a row for everything that a signer has signed with any of their keys, or that one key has signed.
+
+    Args:
+        audit: The verified log.
+        who: A signer's name, a key ID, or a key fingerprint.
+    """
     keys = {key.id for name, key in audit.owners.values() if who in (name, key.id, fingerprint(key))}
     if not keys:
-        reason = f"No policy has ever listed a key as {shell_quote(who)}"
-        raise UserFacingError("usage.arguments", reason, "Give a signer's name, or a key's fingerprint.")
+        reason = f"No policy has ever listed a signer or key named {shell_quote(who)}"
+        raise UserFacingError("usage.arguments", reason, "Specify a signer's name or a key's fingerprint.")
     rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
     for logged in audit.policies():
         signing = (listed for listed in logged.root.signers_of(logged.signed.policy) if listed.key.id in keys)
@@ -211,23 +227,23 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
     for logged in audit.store.scan(signed_by(key)):
         if not audit.period.has(logged.entry.at):
             continue
-        said = read_statement(read_body(logged.entry, Envelope).payload)
-        ceremony_state = audit.store.case(request) if (request := request_of(said)) else None
-        says, is_needed, is_void = f"{said.signer}'s {statement_noun(said)}", False, False
+        statement = read_statement(read_body(logged.entry, Envelope).payload)
+        ceremony_state = audit.store.ceremony(request) if (request := request_of(statement)) else None
+        says, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
         if ceremony_state is not None:
             says += f": {request_text(ceremony_state.request)}"
         if ceremony_state is not None and ceremony_state.is_committed and logged in ceremony_state.chain:
             is_needed = not count(ceremony_state.ceremony, ceremony_state.ceremony.policy, {key}).is_approved
-            is_void = key in standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
-            says += ", which needs it" if is_needed else ", which stands without it"
-            says += "; the key was stolen by then" if is_void else ""
+            is_invalid = key in standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
+            says += ", which depends on this signature" if is_needed else ", which has a quorum without it"
+            says += "; the key had already been stolen" if is_invalid else ""
         yield AuditRow(
             at=logged.entry.at,
-            mark=Severity.WARNING if is_void else Severity.FACT,
+            mark=Severity.WARNING if is_invalid else Severity.FACT,
             says=says,
             cells={
-                "signer": said.signer,
-                "what": statement_noun(said),
+                "signer": statement.signer,
+                "what": statement_noun(statement),
                 "release": ceremony_state.release if ceremony_state else None,
                 "needed": is_needed,
                 "key": _fingerprint_of(key, audit),

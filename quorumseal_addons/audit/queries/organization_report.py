@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People, policies and logs over time."""
+"""Queries for the history of the organization's signers, policies, and logs."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -21,59 +21,59 @@ from quorumseal_addons.audit.log_verification.formatting import find_request, re
 from quorumseal_addons.audit.log_verification.replay import signed_by
 from quorumseal_addons.audit.queries.rows import AuditRow
 
-"""A new key changes no rule.  It wants an explanation all the same: somebody else may have it."""
-
 
 class RoleAssignment(Frozen):
-    """What one signer is under one policy."""
+    """The roles that one policy gives to one signer."""
 
     name: str
     is_machine: bool
     roles: tuple[str, ...]
-    governs: bool
+    is_administrator: bool
 
 
 def list_people(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each time in which somebody had the same roles."""
+    """Yield a row for each period during which a signer's roles stayed the same."""
     since: dict[RoleAssignment, datetime] = {}
     spans: list[tuple[RoleAssignment, datetime, datetime | None]] = []
     for logged in audit.policies():
-        posts, at = _posts_of(logged), logged.entry.at
-        spans += [(post, start, at) for post, start in since.items() if post not in posts]
-        since = {post: since.get(post, at) for post in posts}
-    spans += [(post, start, None) for post, start in since.items()]
-    for post, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
+        assignments, at = _assignments_of(logged), logged.entry.at
+        spans += [
+            (assignment, start, at) for assignment, start in since.items() if assignment not in assignments
+        ]
+        since = {assignment: since.get(assignment, at) for assignment in assignments}
+    spans += [(assignment, start, None) for assignment, start in since.items()]
+    for assignment, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
         if audit.period.overlaps(start, end):
-            yield _describe(post, start, end, audit)
+            yield _describe(assignment, start, end, audit)
 
 
-def _posts_of(logged: LoggedPolicy) -> set[RoleAssignment]:
-    governors = {signer.name for signer in logged.root.signers}
+def _assignments_of(logged: LoggedPolicy) -> set[RoleAssignment]:
+    administrators = {signer.name for signer in logged.root.signers}
     signers = {signer.name: (signer.machine, tuple(sorted(signer.roles))) for signer in logged.policy.signers}
-    everybody = dict.fromkeys(governors, (False, ())) | signers
+    everybody = dict.fromkeys(administrators, (False, ())) | signers
     return {
-        RoleAssignment(name=name, is_machine=is_machine, roles=roles, governs=name in governors)
+        RoleAssignment(name=name, is_machine=is_machine, roles=roles, is_administrator=name in administrators)
         for name, (is_machine, roles) in everybody.items()
     }
 
 
-def _describe(post: RoleAssignment, start: datetime, end: datetime | None, audit: AuditContext) -> AuditRow:
-    last = next((stored.entry.at for stored in audit.store.find(signed_by(post.name), newest=1)), None)
-    places = [
-        *(role for role in post.roles if role != EVERYONE),
-        *(["the root"] if post.governs else []),
-    ] or ["no role"]
-    who = f"The machine {post.name}" if post.is_machine else post.name
-    where = f"in {names_text(places, limit=len(places))}"
-    signed = f"last signed on {day_text(last)}" if last else "has signed no statement"
+def _describe(
+    assignment: RoleAssignment, start: datetime, end: datetime | None, audit: AuditContext
+) -> AuditRow:
+    last = next((stored.entry.at for stored in audit.store.find(signed_by(assignment.name), newest=1)), None)
+    roles = [role for role in assignment.roles if role != EVERYONE]
+    roles += ["policy administrator"] if assignment.is_administrator else []
+    who = f"The machine signer {assignment.name}" if assignment.is_machine else assignment.name
+    what = f"the role{'s' * (len(roles) > 1)} {names_text(roles, limit=len(roles))}" if roles else "no role"
+    signed = f"last signed on {day_text(last)}" if last else "has not signed any statements"
     return AuditRow(
         at=start,
-        says=f"{who} is {where}; {signed}" if end is None else f"{who} was {where} until {day_text(end)}",
+        says=f"{who} has {what}; {signed}" if end is None else f"{who} had {what} until {day_text(end)}",
         cells={
-            "name": post.name,
-            "machine": post.is_machine,
-            "roles": post.roles,
-            "root": post.governs,
+            "name": assignment.name,
+            "machine": assignment.is_machine,
+            "roles": assignment.roles,
+            "root": assignment.is_administrator,
             "until": end,
             "last_signed": last,
         },
@@ -81,10 +81,16 @@ def _describe(post: RoleAssignment, start: datetime, end: datetime | None, audit
 
 
 def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
+    """Return the names of the policy administrators who signed a policy."""
     return tuple(sorted({listed.signer.name for listed in logged.root.signers_of(logged.signed.policy)}))
 
 
 def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each policy, with the changes from the previous policy.
+
+    A change that relaxes a rule is an exception. A new key is also an exception, even though it changes no
+    rule, because the key could belong to someone other than the listed signer.
+    """
     old = None
     for new in audit.policies():
         if audit.period.has(new.entry.at):
@@ -96,10 +102,10 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -
     found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
     weaker = tuple(change_text(change) for change in found if change.weakens)
     others = tuple(change_text(change) for change in found if not change.weakens)
-    what = "changed the policy" if old else f"founded {new.root.organisation}"
+    what = "changed the policy" if old else f"created the organization {new.root.organisation}"
     if weaker:
         only_keys = all(change.adds_key for change in found if change.weakens)
-        what = "listed new keys in the policy" if only_keys else "changed the policy"
+        what = "added keys to the policy" if only_keys else "changed the policy"
     return AuditRow(
         at=new.entry.at,
         mark=Severity.WARNING if weaker else Severity.FACT,
@@ -115,11 +121,14 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -
 
 
 def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
-    """A new log is how a loss is mended, and also how history could be dropped."""
+    """Yield a row for each new log that replaced an earlier log.
+
+    Starting a new log is the way to recover from data loss, but it could also be used to erase history.
+    """
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):
             continue
-        had, kept = (
+        old_commits, new_commits = (
             {outcome.commit for outcome in read_body(log.entry, PolicyEntryBody).inherited}
             for log in (old, new)
         )
@@ -127,17 +136,21 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
         for logged in audit.store.scan(index_keys.COMMITS):
             if logged.position < new.position:
                 known.add(commit := logged.entry.digest)
-                is_dropped = commit not in kept and (logged.position > old.position or commit in had)
+                is_dropped = commit not in new_commits and (
+                    logged.position > old.position or commit in old_commits
+                )
                 if is_dropped and (request := find_request(logged.entry.ceremony, audit.store)):
                     dropped.append(request_text(request))
-        unseen = len(kept - known - had)
-        details = [f"It dropped {names_text(dropped)}"] if dropped else []
+        unseen = len(new_commits - known - old_commits)
+        details = [f"The new log omits {names_text(dropped)}"] if dropped else []
         if unseen:
-            details.append(f"It took over {count_text(unseen, 'commit')} that this copy lacks")
+            details.append(
+                f"The new log inherits {count_text(unseen, 'commit')} that this copy does not have"
+            )
         yield AuditRow(
             at=new.entry.at,
             mark=Severity.CRITICAL if details else Severity.WARNING,
-            says=f"{names_text(signers_of(new))} started a new log; the old one may have gone on",
+            says=f"{names_text(signers_of(new))} started a new log; the old log may have continued",
             details=tuple(details),
             cells={
                 "origin": new.policy.log.origin,

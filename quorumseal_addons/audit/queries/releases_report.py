@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What was released, and who decided on it."""
+"""Queries for releases, and for the approvals and rejections that signers gave."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -26,7 +26,7 @@ from quorumseal_addons.audit.queries.rows import AuditRow, texts
 
 
 class DatedRelease(Frozen):
-    """A version belongs to the day of its first approval; without one, to that of its last request."""
+    """A release with its audit date: the time of its first approval, or else the time of its last request."""
 
     first_request: Request
     at: datetime
@@ -34,6 +34,7 @@ class DatedRelease(Frozen):
 
 
 def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
+    """Yield the releases whose audit date is within the audit period."""
     store = audit.store
     for logged in store.scan(index_keys.releases()):
         if request := find_request(logged.entry.ceremony, store):
@@ -44,21 +45,25 @@ def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
 
 
 def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each release in the audit period."""
     return (describe_release(release, record_of(release, audit), audit) for release in releases_in(audit))
 
 
 def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]:
-    """Yield the approved releases with the lowest SHA-256 of seed, line feed and name: easy to redo."""
+    """Yield a sample of approved releases that anyone can reproduce from the seed.
+
+    The sample consists of the releases with the lowest SHA-256 hash of the seed, a line feed, and
+    PRODUCT@VERSION.
+    """
 
     def rank(release: DatedRelease) -> str:
         text = f"{seed}\n{release_name(release.first_request)}"
         return sha256(text.encode(errors="surrogateescape")).hexdigest()
 
-    for each in nsmallest(
-        size, (dated_release for dated_release in releases_in(audit) if dated_release.was_approved), key=rank
-    ):
-        row = describe_release(each, record_of(each, audit), audit)
-        yield replace(row, cells={**row.cells, "rank": rank(each)})
+    approved = (release for release in releases_in(audit) if release.was_approved)
+    for release in nsmallest(size, approved, key=rank):
+        row = describe_release(release, record_of(release, audit), audit)
+        yield replace(row, cells={**row.cells, "rank": rank(release)})
 
 
 def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
@@ -66,14 +71,17 @@ def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
 
 
 def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
+    """Build the row for a release, with its status, requester, and approvers."""
     name, main = release_name(release.first_request), record.request(record.main)
-    severity, words = verdict_words(record, Viewer())
-    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in _seats_of(main, audit) if names)
+    severity, status = verdict_words(record, Viewer())
+    approvals = tuple(
+        f"{role}: {', '.join(names)}" for role, names in _approvers_by_role(main, audit) if names
+    )
     return AuditRow(
         at=release.at,
         mark=severity,
-        says=f"{name} {words}",
-        details=("; ".join([f"{main.requester} asked", *approvals]),),
+        says=f"{name} {status}",
+        details=("; ".join([f"requested by {main.requester}", *approvals]),),
         cells={
             "release": name,
             "state": str(record.verdict.state),
@@ -88,15 +96,17 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     )
 
 
-def _seats_of(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
-    """A record seats those who count today.  An auditor asks who approved it then."""
+def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
+    """Return who approved a request for each role, as of the time of the approval.
+
+    A release record lists only the approvals that are still valid. An auditor also needs to see approvals
+    from keys that were revoked later.
+    """
     if request.ending is not EndReason.COMMITTED or not request.missing:
         return [(role.role, [approval.who for approval in role.signed]) for role in request.seats]
-    ceremony_state = audit.store.case(request.digest)
-    ceremony, void_keys = (
-        ceremony_state.ceremony,
-        standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys,
-    )
+    ceremony_state = audit.store.ceremony(request.digest)
+    ceremony = ceremony_state.ceremony
+    void_keys = standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
     void = {decision.decision.signer for decision in ceremony.decisions if decision.key.id in void_keys}
     return [
         (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
@@ -105,6 +115,7 @@ def _seats_of(request: RequestRecord, audit: AuditContext) -> list[tuple[str, li
 
 
 def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approval and rejection in the audit period."""
     decided = (
         stored.entry
         for stored in audit.store.scan(AuditIndexKey.DECISION)
@@ -115,31 +126,33 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
         for logged, signed in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
                 continue
-            said, is_yes = signed.decision, isinstance(signed.decision, Approval)
-            verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
-            # A signer may name any role; only those that the policy gives them are told.
+            statement, is_approval = signed.decision, isinstance(signed.decision, Approval)
+            verb, accepted = "approved" if is_approval else "rejected", attached.despite(statement)
+            # A signer can claim any role in a decision, so report only the roles that the policy grants.
             roles = tuple(
-                sorted(said.roles & ceremony_state.ceremony.policy.roles_held(said.signer, signed.key))
+                sorted(
+                    statement.roles & ceremony_state.ceremony.policy.roles_held(statement.signer, signed.key)
+                )
             )
-            reason = attached.reason(said)
+            reason = attached.reason(statement)
             named = [role for role in roles if role != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
-            how += f", despite {warnings_text(despite)}" if despite else ""
-            renews = attached.renews(said)
+            how += f", accepting {warnings_text(accepted)}" if accepted else ""
+            renews = attached.renews(statement)
             how += ", by renewing an earlier approval without a new review" if renews else ""
             yield AuditRow(
                 at=logged.entry.at,
-                mark=Severity.WARNING if despite else Severity.FACT,
-                says=f"{said.signer} {verb} {request_text(ceremony_state.request)}{how}",
+                mark=Severity.WARNING if accepted else Severity.FACT,
+                says=f"{statement.signer} {verb} {request_text(ceremony_state.request)}{how}",
                 wrote=texts(reason),
                 cells={
                     "release": ceremony_state.release,
                     "action": str(ceremony_state.request.action),
-                    "signer": said.signer,
+                    "signer": statement.signer,
                     "decision": verb,
                     "roles": roles,
-                    "checks": tuple(sorted(said.checks)) if isinstance(said, Approval) else (),
-                    "despite": despite,
+                    "checks": tuple(sorted(statement.checks)) if isinstance(statement, Approval) else (),
+                    "despite": accepted,
                     "passkey": signed.key.is_passkey,
                     "key": fingerprint(signed.key),
                     "why": reason,

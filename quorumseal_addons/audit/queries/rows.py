@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One line of an answer: a sentence for people, and cells for programs and spreadsheets."""
+"""The result rows of audit queries, and their conversion to CSV and JSON."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -13,22 +13,29 @@ from quorumseal.terminal.untrusted_text import visible
 Cell: TypeAlias = str | int | datetime | tuple[str, ...] | None
 
 _BEFORE_FORMULA: Final = re.compile(r"(?:\A|(?<=[;,]))(?=[\s'\"]*[=+\-@|%])")
-"""Also after a separator: where a semicolon divides cells, a spreadsheet may not honour the quotes."""
+"""Matches wherever a formula could start, including after a separator.
+
+A spreadsheet that uses semicolons as separators may ignore the quotes and split a cell in two.
+"""
 
 
 class AuditRow(Frozen, kw_only=True):
-    """``says`` and ``details`` are our words; ``wrote``, and any cell, may be somebody else's."""
+    """One result of a query, with a sentence for people and cells for CSV and JSON output.
+
+    Quorumseal generates ``says`` and ``details``. ``wrote`` and ``cells`` can contain untrusted text.
+    """
 
     at: datetime
     mark: Severity = Severity.FACT
     says: str
     details: tuple[str, ...] = ()
     wrote: tuple[str, ...] = ()
-    """Each is quoted by itself, so that a long one cannot crowd out the next."""
+    """Texts that signers wrote. Each is quoted separately, so that a long text cannot hide the next one."""
     cells: Mapping[str, Cell]
 
     @property
-    def needs_explaining(self) -> bool:
+    def is_exception(self) -> bool:
+        """Whether ``audit check`` reports this row, as either an exception or a rule violation."""
         return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     def to_json(self) -> Plain:
@@ -36,11 +43,12 @@ class AuditRow(Frozen, kw_only=True):
 
 
 def texts(text: str | None) -> tuple[str, ...]:
+    """Return a tuple that contains the text, or an empty tuple if there is no text."""
     return (text,) if text else ()
 
 
 def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:
-    """Yield the lines of a table (RFC 4180), one for each row."""
+    """Yield a CSV header line and then one line for each row, in RFC 4180 format."""
     yield _write_line(["at", *columns, "says"])
     for row in rows:
         yield _write_line([row.at, *(row.cells[column] for column in columns), row.says])
@@ -51,7 +59,7 @@ def _write_line(cells: Iterable[Cell]) -> str:
 
 
 def _write_cell(cell: Cell) -> str:
-    """An apostrophe keeps a spreadsheet from running a formula."""
+    """Format a cell. To prevent CSV injection, put an apostrophe before anything that resembles a formula."""
     match cell:
         case None:
             return ""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Was any rule bent?  The rows that want an explanation, of all questions; and how far the answer reaches."""
+"""Summarizes the rule violations and exceptions from all queries, and the limits of the audit's coverage."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -10,86 +10,81 @@ from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.queries.catalog import QUESTIONS
+from quorumseal_addons.audit.queries.catalog import QUERIES
 from quorumseal_addons.audit.queries.releases_report import releases_in
 from quorumseal_addons.audit.queries.rows import AuditRow
 
 LIMITS: Final = (
-    "what the coordinator refused or dropped, such as a rejection: ask the signers",
-    "whether somebody else was shown another log: --against compares theirs",
-    "what was shipped without a request, and whether approvers read what they were shown",
+    "what the coordinator refused or dropped, such as a rejection (ask the signers)",
+    "whether someone else was shown a different log (compare their copy with --against)",
+    "what was shipped without a request, or whether approvers read what they were shown",
 )
-"""What no log shows."""
+"""The questions that the log alone can never answer."""
 
 
 class AuditSummary(Frozen):
-    """The answer of ``audit check``."""
+    """The result of ``audit check``."""
 
     releases: int
-    to_explain: Mapping[str, tuple[AuditRow, ...]]
-    """By question; the worst first."""
+    exceptions: Mapping[str, tuple[AuditRow, ...]]
+    """The exceptions and rule violations, grouped by query, with the most severe rows first."""
 
     @property
     def count(self) -> int:
-        return sum(map(len, self.to_explain.values()))
+        """The total number of exceptions and rule violations."""
+        return sum(map(len, self.exceptions.values()))
 
     @property
     def mark(self) -> Severity:
-        marks = (row.mark for rows in self.to_explain.values() for row in rows)
+        """The highest severity of any row, or ``PROVED`` if there are no rows."""
+        marks = (row.mark for rows in self.exceptions.values() for row in rows)
         return min(marks, key=lambda severity: severity.rank, default=Severity.PROVED)
 
 
-def summarise(audit: AuditContext, answered: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
-    """``answered`` is what ``ask_headed`` has returned, if the caller needs all rows too."""
+def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | None = None) -> AuditSummary:
+    """Summarize an audit. Pass the ``results`` of ``run_exception_queries`` to avoid running it again."""
     found = {
-        name: tuple(sorted((row for row in rows if row.needs_explaining), key=lambda row: row.mark.rank))
-        for name, rows in (answered or ask_headed(audit)).items()
+        name: tuple(sorted((row for row in rows if row.is_exception), key=lambda row: row.mark.rank))
+        for name, rows in (results or run_exception_queries(audit)).items()
     }
-    return AuditSummary(releases=sum(1 for _ in releases_in(audit)), to_explain=found)
+    return AuditSummary(releases=sum(1 for _ in releases_in(audit)), exceptions=found)
 
 
-def ask_headed(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
-    """Answer the questions that have a heading.  They are about exceptions, so their rows are few."""
+def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
+    """Run the queries that ``audit check`` reports on. Their results are small enough to keep in memory."""
     audit.fetch_texts()
-    return {name: list(answer(audit)) for name, (topic, answer) in QUESTIONS.items() if topic.heading}
+    return {name: list(run_query(audit)) for name, (query, run_query) in QUERIES.items() if query.heading}
 
 
 def find_gaps(audit: AuditContext) -> list[str]:
-    """Return why the answers so far may be incomplete."""
-    since, until, gaps = audit.period.since, audit.period.until, [*audit.doubts]
+    """Return the reasons why the results of the queries that have run so far may be incomplete."""
+    since, until, gaps = audit.period.since, audit.period.until, [*audit.gaps]
     if any(instant is not None and audit.at < instant for instant in (since, until)):
-        gaps.append(f"The log ends on {time_text(audit.at)}, before the period does")
-    if audit.lacked_attachments:
-        gaps.append("This copy lacks some findings or texts, so warnings may be untold. A pack has them all")
+        gaps.append(f"The log ends on {time_text(audit.at)}, before the end of the audit period")
+    if audit.has_missing_attachments:
+        gaps.append("This copy lacks some findings or comments, so warnings may be missed. Use an audit pack")
     if is_demo(audit.state.policy):
-        gaps.append("This is a demo: one person has all the keys")
+        gaps.append("This is a demo organization, in which one person has all the keys")
     return gaps
 
 
 def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, str]:
-    broken, organisation = len(summary.to_explain["breaches"]), audit.state.root.organisation
-    bent = count_text(summary.count - broken, "thing")
-    if broken:
-        more = f"; and people have {bent} to explain" if summary.count > broken else ""
-        return (
-            Severity.CRITICAL,
-            f"{organisation}'s coordinator broke its rules: {count_text(broken, 'breach', 'breaches')}{more}",
-        )
+    """Return the severity and text of the one-line result of an audit."""
+    violations, name = len(summary.exceptions["breaches"]), audit.state.root.organisation
+    exceptions = count_text(summary.count - violations, "exception")
+    if violations:
+        found = f"{count_text(violations, 'rule violation')} by the coordinator"
+        more = f", and {exceptions}" if summary.count > violations else ""
+        return Severity.CRITICAL, f"{name}'s log shows {found}{more}"
     if summary.count:
-        return (
-            summary.mark,
-            f"{organisation} has {bent} to explain. The log shows no breach by its coordinator",
-        )
+        return summary.mark, f"{name}'s log shows {exceptions}, and no rule violations by the coordinator"
     if find_gaps(audit):
-        return (
-            Severity.UNKNOWN,
-            f"Nothing to explain so far, but this is not the whole answer about {organisation}",
-        )
-    return Severity.PROVED, f"{organisation}'s log shows no broken or bent rule"
+        return Severity.UNKNOWN, f"No exceptions were found, but the audit of {name} is incomplete"
+    return Severity.PROVED, f"{name}'s log shows no rule violations or exceptions"
 
 
-def reach_json(audit: AuditContext) -> dict[str, Plain]:
-    """Return whose log it is, and up to when it knows."""
+def coverage_json(audit: AuditContext) -> dict[str, Plain]:
+    """Return the JSON fields that identify the audited log and describe how much of it the audit covers."""
     state = audit.state
     return {
         "organisation": state.root.organisation,
@@ -104,10 +99,11 @@ def reach_json(audit: AuditContext) -> dict[str, Plain]:
 
 
 def summary_json(summary: AuditSummary, audit: AuditContext) -> dict[str, Plain]:
+    """Return the summary in the format of ``audit check --json`` and of a pack's ``summary.json``."""
     return {
-        **reach_json(audit),
+        **coverage_json(audit),
         "releases": summary.releases,
-        "counts": {name: len(rows) for name, rows in summary.to_explain.items()},
-        "to_explain": {name: [row.to_json() for row in rows] for name, rows in summary.to_explain.items()},
+        "counts": {name: len(rows) for name, rows in summary.exceptions.items()},
+        "to_explain": {name: [row.to_json() for row in rows] for name, rows in summary.exceptions.items()},
         "cannot_know": plain(LIMITS),
     }

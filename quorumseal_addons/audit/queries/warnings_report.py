@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What approvers were warned of, and where their agents found different things."""
+"""Queries for the warnings that approvers accepted, and for findings on which their agents disagreed."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -18,19 +18,20 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import request_text, warnings_text
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
-from quorumseal_addons.audit.queries.exceptions_report import describe_case, findings_of
+from quorumseal_addons.audit.queries.exceptions_report import describe_ceremony, findings_of
 from quorumseal_addons.audit.queries.rows import AuditRow
 
 _BASELINE: Final = "baseline"
-"""The finding that names the release compared with.  It is no warning, but decides what counts as new."""
+"""The code of the finding that names the earlier release that the files were compared with."""
 
 
 def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
+    """Yield a row for each approved request whose approvers accepted warnings, or may have accepted some."""
     for ceremony_state in audit.load(_find_warned(audit)):
         attached, approvals = audit.attached(ceremony_state), _approvals_of(ceremony_state)
-        shown, unknown = _read_found(approvals, attached)
+        shown, unknown = _read_findings(approvals, attached)
         if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
-            continue  # only somebody who rejected it was warned
+            continue  # Only a signer who rejected the request saw a warning.
         reasons = [
             (decision.decision.signer, text)
             for decision in approvals
@@ -38,31 +39,35 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         ]
         who = {name for shared in seen for name in shared.signed_by}
         silent = sorted(who - {name for name, _ in reasons})
-        excuses = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
+        quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
         found = tuple(_quote(shared, "shown to") for shared in seen)
-        row = describe_case(
+        row = describe_ceremony(
             ceremony_state,
             audit,
-            _word_warned(ceremony_state, seen)
+            _describe_accepted(ceremony_state, seen)
             if seen
             else f"{request_text(ceremony_state.request)} may have had warnings",
             seen[0].finding.mark if seen else Severity.UNKNOWN,
             warned=tuple(sorted(who)),
             despite=tuple(sorted({shared.finding.code for shared in seen})),
-            reasons=excuses,
+            reasons=quoted_reasons,
             found=found,
             unknown=unknown,
         )
-        unexplained = [f"{names_text(silent)} gave no reason"] if silent else []
-        details = (*unexplained, *_word_unknown(unknown))
-        yield replace(row, details=details, wrote=(*(excuses or row.wrote), *found))
+        unexplained = [f"No reason was recorded for {names_text(silent)}"] if silent else []
+        details = (*unexplained, *_describe_unknown(unknown))
+        yield replace(row, details=details, wrote=(*(quoted_reasons or row.wrote), *found))
 
 
 def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
-    """A phone looks into no file, and who signs for a colleague's warning has not found it."""
+    """Yield a row for each approved request for which the approvers' agents reported different findings.
+
+    Passkey approvals are excluded, because a phone does not inspect files. Accepting a colleague's warning
+    does not count as having found the problem.
+    """
     for ceremony_state in audit.load(_find_warned(audit)):
         approvals = [decision for decision in _approvals_of(ceremony_state) if not decision.key.is_passkey]
-        shown, unknown = _read_found(approvals, audit.attached(ceremony_state))
+        shown, unknown = _read_findings(approvals, audit.attached(ceremony_state))
         agents = {decision.decision.signer for decision in approvals}
         differing = [
             shared
@@ -71,61 +76,66 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
         ]
         if len(agents) == 1 or not (differing or unknown):
             continue
-        is_odd = any(
+        is_unexpected = any(
             shared.finding.is_warning and shared.finding.code not in NOT_FOUND_BY_ALL for shared in differing
         )
-        found = tuple(_quote(shared, "only") for shared in differing)
-        verb = "found" if differing else "may have found"
-        row = describe_case(
+        found = tuple(_quote(shared, "reported only by") for shared in differing)
+        verb = "had" if differing else "may have had"
+        who = _signers_text(sorted(agents), ceremony_state)
+        row = describe_ceremony(
             ceremony_state,
             audit,
-            f"{_signers_text(sorted(agents), ceremony_state)} {verb} different things in {request_text(ceremony_state.request)}",
-            Severity.WARNING if is_odd else Severity.UNKNOWN if unknown else Severity.FACT,
+            f"{who} {verb} different findings for {request_text(ceremony_state.request)}",
+            Severity.WARNING if is_unexpected else Severity.UNKNOWN if unknown else Severity.FACT,
             differ=tuple(sorted({shared.finding.code for shared in differing})),
             found=found,
             unknown=unknown,
         )
-        yield replace(row, details=_word_unknown(unknown), wrote=found)
+        yield replace(row, details=_describe_unknown(unknown), wrote=found)
 
 
 def _find_warned(audit: AuditContext) -> Iterator[str]:
-    """Approvals come before their commit, so those before the period count too."""
+    """Yield the digests of requests that were committed in the period and have findings with warnings.
+
+    The findings themselves can be older than the period, because approvals precede their commit entry.
+    """
     committed = {
         stored.entry.ceremony
         for stored in audit.store.scan(index_keys.COMMITS)
         if audit.period.has(stored.entry.at)
     }
-    for reference in audit.store.mentions():
+    for reference in audit.store.references():
         if reference.content is AttachmentKind.FINDINGS and reference.request in committed:
             is_warned = any(finding.is_warning for finding in findings_of(reference, audit))
-            if is_warned and not audit.may_lack(reference.digest):  # of a copy's gaps, the answer speaks once
+            # Skip attachments that a partial copy omits, because the audit reports that gap only once.
+            if is_warned and not audit.is_omitted(reference.digest):
                 yield reference.request or ""
 
 
 def _is_compared(finding: Finding) -> bool:
-    """What colleagues had done by then depends only on who came first."""
+    """Return whether agents should agree on a finding. Findings about colleagues depend on approval order."""
     is_own = finding.code not in (COLLEAGUE_WARNED, "rejected")
     return finding.code == _BASELINE or (finding.is_warning and is_own)
 
 
 def _approvals_of(ceremony_state: CeremonyState) -> list[SignedDecision]:
-    """Also those that have no seat, or were followed by another: none takes a finding back."""
+    """Return all approvals, including unneeded and superseded ones, because their findings still apply."""
     return [
         decision for decision in ceremony_state.ceremony.decisions if isinstance(decision.decision, Approval)
     ]
 
 
-def _read_found(
+def _read_findings(
     approvals: Iterable[SignedDecision], attached: AttachmentSet
 ) -> tuple[list[SharedFinding], tuple[str, ...]]:
-    """Return what can be read, and whose findings cannot."""
+    """Return the readable findings, and the names of the signers whose findings are unavailable."""
     shared = merge_findings((decision.decision for decision in approvals), attached)
     unknown = next((finding.signed_by for finding in shared if finding.finding == MISSING_FINDINGS), ())
     return [finding for finding in shared if finding.finding != MISSING_FINDINGS], unknown
 
 
-def _word_warned(ceremony_state: CeremonyState, seen: Iterable[SharedFinding]) -> str:
-    """Each machine finds its own warnings, and nobody answers for those of a colleague."""
+def _describe_accepted(ceremony_state: CeremonyState, seen: Iterable[SharedFinding]) -> str:
+    """Describe who accepted which warnings. Each signer is listed with only the warnings that they signed."""
     codes: dict[str, set[str]] = defaultdict(set)
     for shared in seen:
         for name in shared.signed_by:
@@ -134,10 +144,11 @@ def _word_warned(ceremony_state: CeremonyState, seen: Iterable[SharedFinding]) -
     for name in sorted(codes):
         alike[frozenset(codes[name])].append(name)
     (who, what), *others = (
-        (_signers_text(names, ceremony_state), warnings_text(each)) for each, names in alike.items()
+        (_signers_text(names, ceremony_state), warnings_text(group_codes))
+        for group_codes, names in alike.items()
     )
-    first = f"{who} approved {request_text(ceremony_state.request)} despite {what}"
-    return "; ".join([first, *(f"{who} despite {what}" for who, what in others)])
+    first = f"{who} approved {request_text(ceremony_state.request)}, accepting {what}"
+    return "; ".join([first, *(f"{who} accepted {what}" for who, what in others)])
 
 
 def _signers_text(names: Sequence[str], ceremony_state: CeremonyState) -> str:
@@ -146,13 +157,15 @@ def _signers_text(names: Sequence[str], ceremony_state: CeremonyState) -> str:
     }
     how = {name: " (by passkey)" for name in names if name not in by_agent}
     how |= {
-        signer.name: " (a machine)" for signer in ceremony_state.ceremony.policy.signers if signer.machine
+        signer.name: " (machine signer)"
+        for signer in ceremony_state.ceremony.policy.signers
+        if signer.machine
     }
     return names_text((name + how.get(name, "") for name in names), limit=len(names))
 
 
-def _word_unknown(names: Sequence[str]) -> tuple[str, ...]:
-    return (f"What {names_text(names)} found is missing, or cannot be read",) if names else ()
+def _describe_unknown(names: Sequence[str]) -> tuple[str, ...]:
+    return (f"The findings of {names_text(names)} are missing or unreadable",) if names else ()
 
 
 def _quote(shared: SharedFinding, lead: str) -> str:

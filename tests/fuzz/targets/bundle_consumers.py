@@ -22,7 +22,7 @@ from quorumseal_addons.audit.log_verification.consistency import compare_documen
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
 from quorumseal_addons.audit.log_verification.replay import Replay
-from quorumseal_addons.audit.log_verification.temporary_store import open_scratch
+from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.exports import approvals_command
 from quorumseal_addons.images import verification
 from quorumseal_addons.release_key import signing_host
@@ -94,7 +94,7 @@ def _honest(user: int) -> set[object]:
 
 def _audit(theft: CompromiseLevel, draft: bytes) -> None:
     """This thief has overheard nothing: the drafts are of another history than the org's log."""
-    with open_scratch() as store, TemporaryDirectory() as directory, chdir(directory):
+    with open_temporary_store() as store, TemporaryDirectory() as directory, chdir(directory):
         audit = AuditContext(Replay(_ORG.items(), store, at=AT), Period())
         lines = Attacker(theft).seal(draft)
         Path("file").write_bytes((statuses_in(lines) or lines)[-1])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""carol's machine has no network, and dan carries the files."""
+"""Tests air-gapped signing: carol's computer has no network, and dan carries the transfer files."""
 
 from pathlib import Path
 
@@ -93,7 +93,7 @@ def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requ
 
     laptops.link.is_down = True
     write_copy(laptops.open("rita"), "proof")
-    assert any(isinstance(each, SplitViewProof) for each in read_transfer_file("proof"))
+    assert any(isinstance(item, SplitViewProof) for item in read_transfer_file("proof"))
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(
 def test_a_replica_of_another_root_is_never_shown(laptops: AgentFactory) -> None:
     laptops.synced("dan").home.write_trust(replace(laptops.org.trust, root=FIRST_HEAD))
     dan = laptops.open("dan")
-    assert [code_of(each) for each in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
+    assert [code_of(action) for action in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
 
 
 def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
@@ -83,7 +83,7 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
 def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_older_program(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The next version of the replica's tables is made up."""
+    """This test invents a future schema version."""
     org, asked, released = laptops.org, laptops.org.ask(), database._MIGRATIONS
     service, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))

@@ -9,9 +9,9 @@ def test_the_next_key_takes_over_once_the_policy_lists_it(laptops: AgentFactory)
     home, org = laptops.home("rita"), laptops.org
     settings = replace(home.read_settings(), next_key=str(home.directory / "next.key"))
     home.write_settings(settings)
-    assert laptops.synced("rita").listed_key() == key("rita")  # the next one is not even there
+    assert laptops.synced("rita").listed_key() == key("rita")  # The file of the next key does not exist.
 
-    others = [each for each in org.state.policy.signers if each.name != "rita"]
+    others = [listed for listed in org.state.policy.signers if listed.name != "rita"]
     org.change(signers=(*others, signer("rita/next", "managers")))
     assert code_of(laptops.synced("rita").listed_key) == "usage.file"
     write_key(home.directory / "next.key", "rita/next")

@@ -92,7 +92,7 @@ def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
     laptops.link.calls.clear()
     for _ in range(2):
         laptops.synced("dan")
-        assert "never reached the log, and it was APPROVED" in said()
+        assert "never reached the log, and the request was APPROVED" in said()
     assert "submit" not in laptops.link.calls
 
 
@@ -105,7 +105,7 @@ def test_what_can_no_longer_count_is_dropped_and_said_once(
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.reject(asked, "rita")
     laptops.synced("dan")
-    assert "can no longer count" in said()
+    assert "too late to resend" in said()
     assert laptops.synced("dan").journal.unarrived() == []
     assert (said(), laptops.link.calls.count("submit")) == ("", 1)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator may lie about when it sends its log.  dan's agent is no witness, so it only reads."""
+"""Tests how an agent handles a malicious coordinator's log. dan's agent is not a witness, so it only reads."""
 
 from collections.abc import Callable
 

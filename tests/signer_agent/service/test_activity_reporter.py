@@ -17,7 +17,7 @@ def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
     def look() -> str:
         start = stream.tell()
         agent.sync()
-        watch.look(agent)
+        watch.report(agent)
         return " ".join(stream.getvalue()[start:].split())
 
     return watch, look
@@ -31,7 +31,7 @@ def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: Ag
 
     laptops.link.attachments = {reason.digest: reason}
     org.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
-    org.look()
+    org.report()
     assert ("its bundle is published" in look(), watch.waiting) == (True, [])
     laptops.link.is_down = True
     assert laptops.open("dan").attachments([reason.digest])
@@ -45,7 +45,7 @@ def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFact
     laptops.org.reject(asked, "carol")
     laptops.org.force("note", None, laptops.org.draft(version="never-asked"))
     laptops.org.change()
-    assert "There is a new policy" in look()
+    assert "A new policy is now active" in look()
 
 
 def test_a_proposal_is_named_to_those_whom_it_awaits(laptops: AgentFactory) -> None:

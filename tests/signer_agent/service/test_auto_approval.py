@@ -27,7 +27,7 @@ def approves(
     checks: str = "",
     built_in: str = "widget@1.0",
 ) -> bool:
-    """Whether the signer ci approves, after one look at each of its builds."""
+    """Return whether the signer ci approves after it has checked each of its builds once."""
     rules = (
         rule(
             "release",
@@ -85,7 +85,7 @@ def test_a_machine_approves_only_the_bytes_in_its_own_directory(
 
 @pytest.mark.parametrize("built_in", ["widget@0.9", "gadget@1.0", ""])
 def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
-    """The requester chooses the names, and to a consumer ``gadget@1.0/NAME`` is called ``NAME``."""
+    """The requester chooses the file names, and a consumer sees ``gadget@1.0/NAME`` as just ``NAME``."""
     artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
     assert not approves(tmp_path, lambda org: org.ask("bob", artifacts=artifacts), built_in=built_in)
 

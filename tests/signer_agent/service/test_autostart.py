@@ -12,7 +12,7 @@ from tests.harness.agents import code_of
 
 @pytest.fixture
 def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A systemctl and a launchctl that only write down how they were called."""
+    """Install fake systemctl and launchctl programs that only record their arguments."""
     for name in "systemctl", "launchctl":
         (tmp_path / name).write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/calls\n')
         (tmp_path / name).chmod(0o700)

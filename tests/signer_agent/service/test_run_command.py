@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``agent run`` as a process, with a real coordinator."""
+"""Tests ``agent run`` as a separate process, with a real coordinator."""
 
 import subprocess
 
