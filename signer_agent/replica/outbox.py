@@ -16,8 +16,6 @@ from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.rules.candidate import CeremonyState, cases_of, load_case
-
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
@@ -27,6 +25,7 @@ from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.state import LogState

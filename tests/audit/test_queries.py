@@ -146,7 +146,10 @@ def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told(
         ("rita", "alice voted to block it, without a quorum", []),
         (
             "ci",
-            "alice and bob blocked it; it has not been revoked, so consumers still accept all of its signatures",
+            (
+                "alice and bob blocked it; "
+                "it has not been revoked, so consumers still accept all of its signatures"
+            ),
             [],
         ),
         ("dan", "the policy administrators revoked it on 8 Jan 2024", ["widget@1.0"]),

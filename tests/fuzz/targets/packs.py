@@ -47,7 +47,7 @@ def check_pack(data: bytes) -> None:
         Path("trust").write_bytes(write_file(_ORG.trust))
         check_command.run(parser.parse_args(["pack", "--trust", "trust"], check_command.Options()))
     check_shown(*screen.getvalue().split("\n"))
-    require("Every file of the pack follows" in screen.getvalue(), "pack.changed")
+    require("Every file in the audit pack matches" in screen.getvalue(), "pack.changed")
     check_honest(files == _honest_pack(), changed)
 
 

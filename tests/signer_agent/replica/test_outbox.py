@@ -31,7 +31,7 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
     asked, notes = org.ask(), DecisionNotes(reason=REASON.digest).to_json()
     dan, link.is_down = laptops.synced("dan"), True
     with pytest.raises(
-        UserFacingError, match=r"Your approval of widget 1\.0 may not have arrived"
+        UserFacingError, match=r"Your approval of widget 1\.0 may not have reached the log"
     ) as refused:
         dan.send(approval("dan", asked, org.now, ROLES, notes=notes), [REASON])
     assert refused.value.code == "coordinator.unreachable"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests how an agent handles a malicious coordinator's log. dan's agent is not a witness, so it only reads."""
+"""Tests how an agent handles a malicious log. dan's agent is not a witness, so it only reads the log."""
 
 from collections.abc import Callable
 

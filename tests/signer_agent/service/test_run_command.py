@@ -20,7 +20,7 @@ def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: Pr
         if file.name != "agent.key":
             file.unlink()
     running = team.spawn("carol", "agent run", stderr=subprocess.STDOUT)
-    read_until(running, "follows the log")
+    read_until(running, "is following the log")
     assert team.run("carol", "agent run", ends=3).code == "agent.running"
 
     team.stop()
