@@ -25,14 +25,14 @@ def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
 def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str) -> None:
     assert "pack/pages/index.html" in run(export).out
     pages = {path.name: path.read_text() for path in Path("pack/pages").glob("*.html")}
-    assert "Approved despite warnings <span>1" in pages["index.html"]
+    assert "Approved with warnings <span>1" in pages["index.html"]
     assert "audit check DIRECTORY --trust" in pages["index.html"]
     assert sum("postinstall" in each for name, each in pages.items() if name.startswith("release-")) == 1
     assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1
     assert not any("<script" in page or 'href="/' in page for page in pages.values())
-    assert "does not say" not in run(CHECK).text
+    assert "does not match" not in run(CHECK).text
     Path("pack/pages/index.html").write_text("All is well")
-    assert "pages/index.html does not say what follows from the log" in run(CHECK).text
+    assert "pages/index.html does not match the log" in run(CHECK).text
 
 
 def test_without_this_add_on_a_pack_has_no_pages_and_none_pass_unchecked(

@@ -38,7 +38,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     team.release("1.0", by="bob", approvers="ci carol")
     assert team.state("1.0") == "published"
 
-    assert re.search(r"hv:story-ci/2#[^·]+ is at hand", team.run("ci", "doctor").text)  # a long path wraps
+    assert re.search(r"hv:story-ci/2#[^·]+ is available", team.run("ci", "doctor").text)  # a long path wraps
     with vault.sealed():
         examined = team.run("ci", "doctor", ends=None)
     assert examined.exit

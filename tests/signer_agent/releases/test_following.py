@@ -71,7 +71,7 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: C
     assert people.run("bob", "show widget@1.0 --json").json["current"]
     people.link.is_down = True
     for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.transfer"):
-        assert "knows the log only up to" in people.run("bob", line).err
+        assert "copy of the log ends at" in people.run("bob", line).err
     assert not people.run("bob", "list --json").json["current"]
     people.run("bob", "wait widget@1.0 --timeout 0", ends=7)
     people.run("bob", "fetch widget@1.0", ends=7)

@@ -142,7 +142,7 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
     assert "Reject the open request too" in approved.run("carol", "list").text
     approved.org.approve(approved.cases()[-1].request, "alice dan")
     for _ in range(2):
-        assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
+        assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text
 
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
@@ -187,7 +187,7 @@ def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto
     approved.run("carol", "reject widget@1.0 --reason Malware. --yes")
     approved.run("carol", "list")
     approved.org.approve(approved.org.ask("rita"), "alice dan")
-    assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
+    assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text
 
 
 def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: CliOrg) -> None:
