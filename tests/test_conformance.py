@@ -75,17 +75,17 @@ def test_the_kernel_witnesses_each_log_as_it_should(directory: Path) -> None:
 
 def test_every_rule_has_an_accepted_and_a_refused_case() -> None:
     rules = set(re.findall(r"^\*\*([A-Z][0-9]*)\.\*\*", SPECIFICATION, re.MULTILINE))
-    cases = [(each["rule"], each["exit"] == 0) for each in map(RUNNER["read_case"], CASES)]
-    logs = [(each["rule"], "accepted" in each) for each in map(read_log, LOGS)]
+    cases = [(case["rule"], case["exit"] == 0) for case in map(RUNNER["read_case"], CASES)]
+    logs = [(log["rule"], "accepted" in log) for log in map(read_log, LOGS)]
     for wanted in True, False:
         assert {rule for rule, accepted in cases + logs if accepted == wanted and rule[0].isupper()} == rules
 
 
 def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
     dotted = set(re.findall(r"`([a-z]+\.[a-z_]+)`", SPECIFICATION))
-    codes = {each for each in dotted if not each.endswith(".json") and not each.startswith("usage.")}
-    cases = {each["answer"].get("code") for each in map(RUNNER["read_case"], CASES)}
-    logs = {each["refused"]["code"] for each in map(read_log, LOGS) if "refused" in each}
+    codes = {log for log in dotted if not log.endswith(".json") and not log.startswith("usage.")}
+    cases = {case["answer"].get("code") for case in map(RUNNER["read_case"], CASES)}
+    logs = {log["refused"]["code"] for log in map(read_log, LOGS) if "refused" in log}
     assert (cases | logs) - {None} == codes
 
 

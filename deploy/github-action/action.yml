@@ -58,7 +58,7 @@ runs:
         }
         echo "$said"
         # What was verified is plain: names and versions have only letters, digits and . _ + -
-        approved_by=$(sed 's/^{"approvers":{//; s/]}.*//; s/:\[/=/g; s/],/ /g; s/"//g' "$release/answer.json")
+        approved_by=$(sed 's/^{"approvals":{//; s/]}.*//; s/:\[/=/g; s/],/ /g; s/"//g' "$release/answer.json")
         how=approved
         if grep -q '"provisional":true' "$release/answer.json"; then how="provisional: a break-glass"; fi
         rows=$(sed -E 's|([^ =]+)=([^ ]+) ?|<tr><td>\1</td><td>\2</td></tr>|g; s/,/, /g' <<<"$approved_by")

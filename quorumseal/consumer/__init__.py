@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""For those who use a release (docs/specification.md, The command).  The kernel judges; this directory reads.
+"""Verifies releases for consumers, who are the people and programs that download and use them.
 
-``explanations``     a sentence and a next step for each error
-``knowledge``        the trust file, and the status files at hand
-``bundles``          which bundle to try, and whether its name is honest
-``verification``     ``quorumseal.verify()``
-``verified_screen``  its answer, for people and as JSON
-``manifest``         many files at once
-``verify_command``, ``manifest_command`` and ``trust_command`` are thin.
+This package implements ``quorumseal verify``, ``quorumseal trust update``, and ``quorumseal.verify()``. It
+reads files and presents results, as described under "The command" in docs/specification.md. The decision
+about whether a bundle proves a release is made by ``quorumseal.kernel``.
+
+A verification starts in ``trust_context``, which loads the consumer's trust file and the available status
+files (signed lists of approved and revoked releases). ``verification`` then hashes the files, asks
+``bundle_discovery`` which bundles to try, and passes each bundle to the kernel. ``verified_screen`` presents
+a successful result, and ``error_messages`` turns the kernel's error codes into sentences. ``manifest``
+repeats the process for a list of files.
+
+The modules whose names end in ``_command`` define the command-line interface.
 """

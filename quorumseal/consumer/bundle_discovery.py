@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which bundles beside a file are worth trying, and whether a bundle's name is honest."""
+"""Finds the bundles that might prove a downloaded file, and rejects bundles with misleading file names.
+
+An attacker may control the download directory. The search therefore has limits on the work that it does,
+and it only selects candidates. The caller must verify every bundle that the search returns.
+"""
 
 import binascii
 import os
@@ -19,18 +23,22 @@ from quorumseal.system.files import read_bytes, reading
 
 SUFFIX: Final = ".quorumseal.json"
 COPIES_SUFFIX: Final = ".signed-copies.json"
-# Anybody may have filled the directory.  Beyond these limits the consumer must name the bundle.
+# These limits prevent a denial of service. If a directory exceeds them, the consumer must use --bundle.
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
 MAX_BUNDLES_TRIED: Final = 100
 MAX_BYTES_TRIED: Final = 2 << 20
 
 _FIRST_PAYLOAD: Final = b'"payload":"'
-"""A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
+"""In a bundle's canonical JSON, the first payload is the request, so a search need not parse the bundle."""
 
 
 def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
-    """Return the bundles to try, a release before a break-glass.  Nothing here is verified."""
+    """Return the paths of the unverified bundles to try, with regular releases before break-glass releases.
+
+    If the directory has only one bundle, it is always returned. Otherwise, the function returns the bundles
+    that list the hash of the first input file, or, if there are none, one bundle that lists its name.
+    """
     sizes = _list_bundles(directory)
     if len(sizes) == 1:
         return list(sizes)
@@ -39,7 +47,7 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     first = inputs.files[0]
 
     def requests_with(text: str) -> Iterator[tuple[str, Request]]:
-        return _read_requests(_mentioning(payloads, text, inputs), sizes, inputs)
+        return _read_requests(_filter_payloads(payloads, text, inputs), sizes, inputs)
 
     actions = {
         path: request.action
@@ -49,7 +57,7 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     if actions:
         return sorted(actions, key=lambda path: actions[path] is not Action.RELEASE)
 
-    # None of the rest can be accepted, so the first is enough to say why.
+    # No bundle lists the hash, so verification will fail. One bundle is enough to produce a useful error.
     name = first.path.rpartition("/")[2]
     for path, request in requests_with(name):
         if any(subject.name.rpartition("/")[2] == name for subject in request.artifacts):
@@ -58,7 +66,10 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
 
 
 def find_copies(directory: str) -> list[str]:
-    """Return what looks like a release key's statements about signed copies; two are enough to tell."""
+    """Return up to two paths that are named like a release key's statement about platform-signed files.
+
+    Two paths are enough for the caller to know whether there is exactly one such statement.
+    """
     with suppress(OSError), os.scandir(directory or os.curdir) as entries:
         names = (entry.name for entry in entries if entry.name.endswith(COPIES_SUFFIX))
         return [os.path.join(directory, name) for name in islice(names, 2)]
@@ -66,22 +77,26 @@ def find_copies(directory: str) -> list[str]:
 
 
 def check_bundle_name(path: str, request: Request) -> None:
-    """Refuse a name that promises another release: people read it, and nobody signed it."""
+    """Raise ``release.other`` if a bundle's file name suggests a different release than the bundle proves.
+
+    File names are not signed. Without this check, a mirror could serve an old release with its bundle
+    renamed to look like the latest version.
+    """
     product, version = request.product, request.version
     name = without_browser_marks(os.path.basename(path)).removesuffix(SUFFIX)
-    name = name.replace("%40", "@")  # as ``curl -O`` saves it
+    name = name.replace("%40", "@")  # ``curl -O`` does not decode the "@" in a URL.
     if "@" in name:
-        is_honest = name.split("@")[:2] == [product, version]
-    elif re.search("[0-9]", name.removeprefix(product)):  # people write a version in many ways
-        honest = rf"({re.escape(product)})?[-_. ]?v?{re.escape(version)}(\.json)?"
-        is_honest = re.fullmatch(honest, name) is not None
+        is_accurate = name.split("@")[:2] == [product, version]
+    elif re.search("[0-9]", name.removeprefix(product)):  # Any digit could be read as a version number.
+        accurate_name = rf"({re.escape(product)})?[-_. ]?v?{re.escape(version)}(\.json)?"
+        is_accurate = re.fullmatch(accurate_name, name) is not None
     else:
-        is_honest = True
-    require(is_honest, "release.other", holds=f"{product} {version}")
+        is_accurate = True
+    require(is_accurate, "release.other", holds=f"{product} {version}")
 
 
 def _list_bundles(directory: str) -> dict[str, int]:
-    """Return their sizes by their paths; stop at one too many."""
+    """Map the path of each bundle in a directory to its size, stopping after ``MAX_BUNDLES + 1`` bundles."""
     with reading(directory), os.scandir(directory or os.curdir) as entries:
         bundles = (entry for entry in entries if entry.name.endswith(SUFFIX) and os.path.isfile(entry.path))
         return {
@@ -91,7 +106,7 @@ def _list_bundles(directory: str) -> dict[str, int]:
 
 
 def _peek_at_request(path: str) -> bytes:
-    """Return nothing for a file that is no bundle: it must not hide the others."""
+    """Return a bundle's request payload, or empty bytes if it is invalid, so that the search can continue."""
     try:
         rest = read_bytes(path, MAX_DOCUMENT_BYTES).partition(_FIRST_PAYLOAD)[2]
         return binascii.a2b_base64(rest.partition(b'"')[0], strict_mode=True)
@@ -99,20 +114,23 @@ def _peek_at_request(path: str) -> bytes:
         return b""
 
 
-def _mentioning(payloads: Mapping[str, bytes], text: str, inputs: VerificationInput) -> dict[str, bytes]:
-    """Drop most of those that cannot fit, without parsing them.  JSON escapes the quotes in a name."""
-    parts = [os.fsencode(each.replace('"', r"\"")) for each in (text, inputs.product, inputs.version) if each]
+def _filter_payloads(payloads: Mapping[str, bytes], text: str, inputs: VerificationInput) -> dict[str, bytes]:
+    """Return the payloads that contain the text and the expected product and version, without parsing them.
+
+    Quotation marks are escaped before the search, because that is how they appear in JSON.
+    """
+    parts = [os.fsencode(term.replace('"', r"\"")) for term in (text, inputs.product, inputs.version) if term]
     return {path: payload for path, payload in payloads.items() if all(part in payload for part in parts)}
 
 
 def _read_requests(
     payloads: Mapping[str, bytes], sizes: Mapping[str, int], inputs: VerificationInput
 ) -> Iterator[tuple[str, Request]]:
-    """Yield those of the product and version that are asked for."""
-    spent = 0
+    """Parse the payloads, and yield the paths and requests that have the expected product and version."""
+    total_bytes = 0
     for tried, (path, payload) in enumerate(payloads.items()):
-        spent += sizes[path]
-        require(tried < MAX_BUNDLES_TRIED and spent <= MAX_BYTES_TRIED, "usage.bundles")
+        total_bytes += sizes[path]
+        require(tried < MAX_BUNDLES_TRIED and total_bytes <= MAX_BYTES_TRIED, "usage.bundles")
         try:
             request = read_payload(payload, Request)
         except QuorumsealError:

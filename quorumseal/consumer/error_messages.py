@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What each error means to a consumer, and what to do next."""
+"""Turns the error codes of a failed verification into a reason and a next step for the consumer."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,115 +8,129 @@ from typing import Final
 from quorumseal.errors import Fact, QuorumsealError, UserFacingError
 from quorumseal.terminal.error_screen import fact_text, fill_row
 
-_AGAIN: Final = "Get it again from {organisation}. If that does not help, tell them."
-_REPORT: Final = "Tell {organisation}: their tools write no such file."
-_REPLACE: Final = "Ask {organisation} which version replaces it."
-_NEWEST_STATUS: Final = "Get {organisation}'s newest status.json, and name it with --status."
+_DOWNLOAD_AGAIN: Final = "Download the file again. If the error persists, notify {organisation}."
+_REPORT: Final = "Notify {organisation}, because Quorumseal does not produce files with this problem."
+_REPLACE: Final = "Ask {organisation} which version replaces this one."
+_LATEST_STATUS: Final = "Download {organisation}'s latest status.json, and specify it with --status."
+_FULL_APPROVAL: Final = (
+    "Ask {organisation} for a fully approved bundle for this version, or use another version."
+)
 
-# Code, reason, next step.  Of a code's rows, the first one counts whose facts are all there.  Each has
-# {organisation}, and {document} for the file that was being read.
+# Each row has an error code, a reason, and a next step. If a code has several rows, the first row whose
+# placeholders can all be filled is used. Callers provide {organisation}, and {document}, which is the file
+# that was being read.
 # fmt: off
 EXPLANATIONS: Final = (
-    ("format.unknown", "{document} is not {kind} of format 1",
-     "Check that you named the right file. If so, install the newest Quorumseal: pipx install --force ."),
-    ("format.malformed", "your trust file {trust} has a mistake ({detail})",
-     "Correct it. The consumer's manual says what you may change."),
-    ("format.malformed", "{document} is damaged ({detail})", _AGAIN),
-    ("format.malformed", "{document} is not written as format 1 demands",
-     "Get it again from {organisation}, and let no program reformat it."),
-    ("key.malformed", "{document} has a key that cannot be used", _REPORT),
-    ("signature.bad", "{document} has a false signature", _AGAIN),
+    ("format.unknown", "{document} is not {kind} in a format that this version of Quorumseal supports",
+     "Check that you specified the right file. If you did, upgrade Quorumseal: pipx install --force ."),
+    ("format.malformed", "your trust file {trust} is invalid ({detail})",
+     "Correct the file. The consumer manual describes the fields that you can change."),
+    ("format.malformed", "{document} is damaged ({detail})", _DOWNLOAD_AGAIN),
+    ("format.malformed", "{document} is not in the exact format that Quorumseal requires",
+     "Download the file again from {organisation}, and do not let any program reformat it."),
+    ("key.malformed", "{document} contains an invalid key", _REPORT),
+    ("signature.bad", "{document} contains an invalid signature", _DOWNLOAD_AGAIN),
 
-    ("root.not_pinned", "{document} is not from the root that your trust file pins for {organisation}",
-     ("If the release is older than your trust file, get {organisation}'s newest {missing_status}, "
-      "and name it with --status. Never take a trust file from a mirror.")),
-    ("root.not_pinned", "{document} is not from the {organisation} that your trust file names",
-     "Check that both are from the same organization. Never take a trust file from a mirror."),
-    ("root.chain", "the roots and the policy in {document} do not belong together", _AGAIN),
-    ("root.quorum", "too few of {organisation}'s root signers signed the rules in {document}", _AGAIN),
-    ("policy.invalid", "the policy in {document} breaks the rules for policies", _REPORT),
-    ("policy.too_old", "{document} is from before the policy that your trust file demands", _NEWEST_STATUS),
+    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organisation}",
+     ("If the release is older than your trust file, download {organisation}'s latest {missing_status}, "
+      "and specify it with --status. Never take a trust file from a mirror.")),
+    ("root.not_pinned", "{document} does not match the root of trust that you have pinned for {organisation}",
+     "Check that both files are from the same organization. Never take a trust file from a mirror."),
+    ("root.chain", "the roots of trust and the policy in {document} do not form a chain", _DOWNLOAD_AGAIN),
+    ("root.quorum", "too few of {organisation}'s policy administrators signed the rules in {document}",
+     _DOWNLOAD_AGAIN),
+    ("policy.invalid", "the policy in {document} is invalid", _REPORT),
+    ("policy.too_old", "the policy in {document} is older than your trust file allows", _LATEST_STATUS),
     ("policy.expired", "{organisation}'s policy expired on {expired}",
-     "Check your clock, or --at. If the time is right, ask {organisation} to renew the policy."),
-    ("policy.fork", "{document} and another of your files show two histories of {organisation}'s policy",
-     "Keep all these files, and tell {organisation} at once: one history is forged."),
+     "Check your clock, or the value of --at. If the time is right, ask {organisation} to renew the policy."),
+    ("policy.fork", "{document} and another of your files show conflicting policies for {organisation}",
+     "Keep all of these files, and notify {organisation} immediately. One policy history is forged."),
 
-    ("statement.signature", "a signature in {document} is not that of the signer it names", _AGAIN),
-    ("statement.subjects", "a statement in {document} is about other files than its request", _REPORT),
-    ("statement.passkey", "a passkey signed something in {document} that no passkey may sign", _REPORT),
-    ("statement.time", "the request in {document} is dated after its commit", _REPORT),
-    ("ceremony.chain", "entries in {document} are missing, out of order or from elsewhere", _AGAIN),
-    ("ceremony.cancelled", "{signers} cancelled the request", _REPORT),
-    ("ceremony.vetoed", "{signers} vetoed it", _REPORT),
+    ("statement.signature", "a statement in {document} has no valid signature by its signer",
+     _DOWNLOAD_AGAIN),
+    ("statement.subjects", "a statement in {document} lists different files than its request", _REPORT),
+    ("statement.passkey", "a statement in {document} uses a passkey where passkeys are not allowed", _REPORT),
+    ("statement.time", "the request in {document} is dated later than its approval", _REPORT),
+    ("ceremony.chain", "log entries in {document} are missing, out of order, or unrelated", _DOWNLOAD_AGAIN),
+    ("ceremony.cancelled", "{signers} canceled the release request", _REPORT),
+    ("ceremony.vetoed", "{signers} vetoed the release request", _REPORT),
     ("request.invalid", "{organisation}'s policy does not allow the request in {document}", _REPORT),
-    ("request.expired", "witnesses saw it only after its request had expired on {expired}", _REPLACE),
-    ("quorum.short", "too few people approved it for {roles}", _REPORT),
-    ("log.fork", "{document} and another of your status files show two histories of {organisation}'s log",
-     "Keep both files, and tell {organisation} at once: one history is forged."),
-    ("log.proof", "{document} does not prove that it is in {organisation}'s log", _AGAIN),
-    ("log.witnesses", "too few witnesses cosigned {document}: {found} of {threshold}", _AGAIN),
+    ("request.expired", "the request expired on {expired}, before witnesses saw its approval", _REPLACE),
+    ("quorum.short", "the release has too few approvals for these roles: {roles}", _REPORT),
+    ("log.fork", "{document} and another of your status files show conflicting logs for {organisation}",
+     "Keep both files, and notify {organisation} immediately. One version of the log is forged."),
+    ("log.proof", "{document} has no valid proof of inclusion in {organisation}'s log", _DOWNLOAD_AGAIN),
+    ("log.witnesses", "too few witnesses cosigned {document} ({found} of {threshold})", _DOWNLOAD_AGAIN),
 
-    ("status.missing", "your trust file requires a status file, and none was read", _NEWEST_STATUS),
-    ("status.stale", "{organisation}'s status file of {dated} is too old",
-     "Get their newest status.json, and name it with --status. Your clock, or --at, says {now}."),
-    ("status.signature", "{document} is not signed by {organisation}'s log", _AGAIN),
-    ("status.invalid", "{document} says something else than witnesses saw", _AGAIN),
-    ("status.forgets", "of {document} and {kept}, the newer lacks the other's revocation of {release}",
-     "Keep both, and tell {organisation}. If they confirm that a thief invented it, delete {kept}."),
-    ("clock.behind", "{organisation} dated a file {dated}, which is still to come",
-     "Check your clock, or --at: it says {now}."),
+    ("status.missing", "your trust file requires a status file, but none was loaded", _LATEST_STATUS),
+    ("status.stale", "{organisation}'s status file, dated {dated}, is too old",
+     _LATEST_STATUS + " According to your clock, or --at, the time is {now}."),
+    ("status.signature", "{document} is not signed with {organisation}'s log key", _DOWNLOAD_AGAIN),
+    ("status.invalid", "{document} does not match the log entry that witnesses cosigned", _DOWNLOAD_AGAIN),
+    ("status.forgets", "the newer of {document} and {kept} omits the other's revocation of {release}",
+     "Keep both files, and notify {organisation}. If they confirm the revocation is forged, delete {kept}."),
+    ("clock.behind", "a file from {organisation} is dated {dated}, which is in the future",
+     "Check your clock, or the value of --at. The time used for this check was {now}."),
 
-    ("bundle.missing", "no bundle for it lies beside it",
-     ("Download its PRODUCT@VERSION.quorumseal.json from {organisation}. "
-      "If that lies elsewhere, or inside a directory that you verify, name it with --bundle.")),
-    ("usage.bundles", "There are too many bundles to try them all", "Name the right one with --bundle."),
+    ("bundle.missing", "no bundle for it was found in the same directory",
+     ("Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organisation} into that directory. If the "
+      "bundle is elsewhere, or inside a directory that you are verifying, specify it with --bundle.")),
+    ("usage.bundles", "The directory has too many bundles to search", "Specify the bundle with --bundle."),
     ("artifact.other",
-     "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
-     "Download it again. If it still differs, tell {organisation}."),
+     ("{path} does not match the file that {organisation} approved for {release}. "
+      "Its SHA-256 hash is {found:.12}…, but the approved hash is {approved:.12}…"),
+     "Download the file again. If it still does not match, notify {organisation}."),
     ("artifact.other", "{path} is not part of {release}",
-     "Leave it out, or get the bundle that belongs to it."),
-    ("artifact.renamed", "{organisation} approved {path} under another name, as {name} in {release}",
-     "If you renamed it yourself, add --renamed."),
-    ("artifact.missing", "{names} of {release} must be there, too",
-     "Download what is missing. To verify only some files, name each of them."),
+     "Leave that file out, or download the bundle of the release that it belongs to."),
+    ("artifact.renamed", "{organisation} approved {path} under a different name, as {name} in {release}",
+     "If you renamed the file yourself, add --renamed."),
+    ("artifact.missing", "part of {release} is missing: {names}",
+     "Download the missing files. To verify only some of the files, specify them individually."),
 
-    ("release.other", "{document} is named for another release, but is the bundle of {holds}",
-     "If you renamed it yourself, add --renamed."),
-    ("release.other", "{document} is for a {action} of {release}, and you asked for {wanted}",
-     "Get the files and the bundle of the release that you want."),
-    ("release.unlisted", "{organisation}'s status file does not vouch for {document}",
-     "Try their newest status.json. If that does not help, tell them: the bundle may be forged."),
-    ("release.revoked", "it is, or has the same bytes as, {release}, which {organisation} revoked", _REPLACE),
-    ("release.revoked_key", "its approval needs a key that {organisation} has revoked", _REPLACE),
+    ("release.other", "{document} is the bundle of {holds}, but its name suggests a different release",
+     "If you renamed the bundle yourself, add --renamed."),
+    ("release.other", "{document} is for a {action} of {release}, but you expected {wanted}",
+     "Download the files and the bundle of the release that you want."),
+    ("release.unlisted", "{organisation}'s status file does not confirm the release in {document}",
+     "Try the latest status.json. If the error persists, notify {organisation}: the bundle may be forged."),
+    ("release.revoked", "it matches the version or contents of {release}, which {organisation} has revoked",
+     _REPLACE),
+    ("release.revoked_key", "its approval depends on a key that {organisation} has revoked", _REPLACE),
     ("release.held",
-     "it is, or has the same bytes as, {release}, which {organisation} has put on hold until {until}",
-     "Ask {organisation} why, or wait and verify it again with their newest status.json."),
-    ("release.lapsed", "it was a break-glass release, which ended on {until}",
-     "Ask {organisation} for the bundle of its ratification, or for another version."),
-    ("release.lapsed", "it was a break-glass release, by people who could no longer make one",
-     "Ask {organisation} for the bundle of its ratification, or for another version."),
-    ("release.demo", "it is a demo, in which one person has all the keys",
-     "To try things out, add --allow-demo."),
-    ("release.provisional", "it is a break-glass release by fewer people, and counts only until {until}",
-     "Wait until {organisation} ratifies it. If you cannot wait, add --allow-break-glass."),
+     "it matches the version or contents of {release}, which {organisation} has put on hold until {until}",
+     "Ask {organisation} for the reason, or verify again later with the latest status.json."),
+    ("release.lapsed", "its emergency (break-glass) approval expired on {until}", _FULL_APPROVAL),
+    ("release.lapsed", "its emergency (break-glass) approval is not valid under the latest policy",
+     _FULL_APPROVAL),
+    ("release.demo", "it is from a demo organization, in which one person holds all the keys",
+     "If you are trying out Quorumseal, add --allow-demo."),
+    ("release.provisional",
+     "its bundle contains only an emergency (break-glass) approval, which expires on {until}",
+     ("When {organisation} has fully approved this version, download the new bundle. "
+      "To accept the emergency approval instead, add --allow-break-glass.")),
 )
 # fmt: on
 
 
 @contextmanager
-def explaining(**known: Fact) -> Iterator[None]:
-    """Put errors into words, with what the caller knows and the kernel does not."""
+def explaining(**context: Fact) -> Iterator[None]:
+    """Convert any ``QuorumsealError`` raised in the block to a ``UserFacingError``.
+
+    Args:
+        context: Facts for the message that the kernel does not have, such as the name of the file being read.
+    """
     try:
         yield
     except UserFacingError:
         raise
     except QuorumsealError as error:
-        raise explain(error, **known) from None
+        raise explain(error, **context) from None
 
 
-def explain(error: QuorumsealError, **known: Fact) -> UserFacingError:
-    texts = {name: fact_text(name, fact) for name, fact in {**error.facts, **known}.items()}
-    # A missing sentence must not turn an error into a crash.
-    words = fill_row(EXPLANATIONS, error.code, texts)
-    reason, next_step = words or ("a rule of format 1 is broken", "The specification has its code.")
+def explain(error: QuorumsealError, **context: Fact) -> UserFacingError:
+    """Return the consumer's message for an error, filled in with the error's facts and with ``context``."""
+    texts = {name: fact_text(name, fact) for name, fact in {**error.facts, **context}.items()}
+    # An error code without a message gets a generic one, so that it does not cause a crash.
+    message = fill_row(EXPLANATIONS, error.code, texts)
+    reason, next_step = message or ("a verification rule failed", "Look up this code in the specification.")
     return UserFacingError(error.code, reason, next_step, facts=error.facts)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A list of files to verify, each perhaps with its own bundle, trust file, product and version."""
+"""Reads a manifest, which is a JSON list of files and container images, and verifies its entries.
+
+Each entry can specify its own bundle, trust file, product, and version.
+"""
 
 import os
 from collections import defaultdict
@@ -30,11 +33,11 @@ Result: TypeAlias = VerificationResult | UserFacingError
 
 
 class ManifestEntry(Frozen):
-    """One file or image of a manifest."""
+    """A file or container image from a manifest, with the trust file and the options for verifying it."""
 
     path: str
     trust: str
-    demands: VerifyOptions
+    options: VerifyOptions
     is_image: bool = False
 
 
@@ -42,48 +45,58 @@ _Results: TypeAlias = Iterator[tuple[ManifestEntry, Result]]
 
 
 def read_manifest(path: str, trust: str | None, options: VerifyOptions) -> list[ManifestEntry]:
-    """Paths are relative to the manifest.  What an entry leaves out comes from the command line."""
+    """Read a manifest's entries. Paths in the manifest are relative to the manifest's directory.
+
+    Args:
+        path: The path of the manifest.
+        trust: The trust file for entries that do not specify one.
+        options: The command-line options, which are the defaults for every entry.
+
+    Raises:
+        UserFacingError: If the manifest is unreadable, invalid, or empty.
+    """
     try:
         fields = FieldReader(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
-        listed = [
+        entries = [
             _read_entry(reader, directory_of(path), trust, options) for reader in fields.objects("artifacts")
         ]
         fields.require_all_read()
-        if not listed:
-            raise FormatError("it lists nothing")
+        if not entries:
+            raise FormatError("it has no entries")
     except FormatError as error:
-        reason = f"{shell_quote(path)} cannot be used as a manifest ({visible(str(error.facts['detail']))})"
-        raise UserFacingError(
-            "usage.manifest", reason, "The consumer's manual shows how to write one."
-        ) from None
-    return listed
+        reason = f"{shell_quote(path)} is not a valid manifest ({visible(str(error.facts['detail']))})"
+        raise UserFacingError("usage.manifest", reason, "See the consumer manual for the format.") from None
+    return entries
 
 
 def verify_manifest(
-    listed: Sequence[ManifestEntry], progress: Progress
+    entries: Sequence[ManifestEntry], progress: Progress
 ) -> list[tuple[ManifestEntry, Result]]:
-    """Return a result for each entry, in their order.  Each trust file and status is opened once."""
+    """Verify all entries, and return each entry with its result or error, in the original order.
+
+    Entries are grouped by trust file, so that trust files and status files are not loaded for every entry.
+    """
     results: dict[ManifestEntry, Result] = {}
     found: dict[ManifestEntry, UnhashedFile] = {}
-    know = cache(gather_knowledge)
-    for each in listed:
+    load_context = cache(gather_knowledge)
+    for entry in entries:
         try:
-            if each.is_image:
-                trust_context = know(each.trust, each.demands.status, offline=each.demands.offline)
-                results[each] = judge_image(each.path, trust_context, each.demands)
+            if entry.is_image:
+                trust_context = load_context(entry.trust, entry.options.status, offline=entry.options.offline)
+                results[entry] = judge_image(entry.path, trust_context, entry.options)
             else:
-                found[each] = find_file(each.path)
+                found[entry] = find_file(entry.path)
         except UserFacingError as error:
-            results[each] = error
+            results[entry] = error
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
     for group in _group(files, lambda entry: entry.trust):
         try:
             results.update(_verify_under_one_trust(group, files))
         except UserFacingError as error:
             results.update(dict.fromkeys(group, error))
-    return [(manifest_entry, results[manifest_entry]) for manifest_entry in listed]
+    return [(entry, results[entry]) for entry in entries]
 
 
 def _read_entry(
@@ -95,51 +108,51 @@ def _read_entry(
             raise fields.invalid_field(name, "a path")
         return os.path.join(directory, text)
 
-    def agreed(name: str, asked: str | None) -> str | None:
-        """A list must not demand less than the command line."""
-        if name in fields and asked not in (None, fields.text(name)):
-            raise fields.invalid_field(name, f"what --{name} says")
-        return fields.text(name) if name in fields else asked
+    def merge_option(name: str, expected: str | None) -> str | None:
+        """Return the entry's value for an option. A manifest cannot override the command line's value."""
+        if name in fields and expected not in (None, fields.text(name)):
+            raise fields.invalid_field(name, f"the same value as --{name}")
+        return fields.text(name) if name in fields else expected
 
     is_image = fields.text("type") == "container"
     fields.require_constant("type", "container" if is_image else "file")
     trust = path_in("public_key") if "public_key" in fields else trust
     if trust is None:
-        raise FormatError(f"{fields.path('public_key')} is missing, and so is --trust")
-    own = replace(
+        raise FormatError(f"{fields.path('public_key')} is missing, and --trust was not specified")
+    entry_options = replace(
         options,
         bundle=path_in("signature") if "signature" in fields else options.bundle,
-        product=agreed("product", options.product),
-        version=agreed("version", options.version),
+        product=merge_option("product", options.product),
+        version=merge_option("version", options.version),
     )
     return ManifestEntry(
         path=fields.text("image") if is_image else path_in("path"),
         trust=trust,
-        demands=own,
+        options=entry_options,
         is_image=is_image,
     )
 
 
 def _verify_under_one_trust(
-    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile]
+    entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile]
 ) -> _Results:
-    first = listed[0]
-    gathered = gather_knowledge(first.trust, first.demands.status, offline=first.demands.offline)
-    for neighbors in _group(listed, lambda manifest_entry: directory_of(manifest_entry.path)):
-        trust_context = add_status_beside(gathered, directory_of(neighbors[0].path))
-        for alike in _group(neighbors, lambda entry: entry.demands):
-            yield from _verify_together(alike, files, trust_context)
+    first = entries[0]
+    base_context = gather_knowledge(first.trust, first.options.status, offline=first.options.offline)
+    for same_directory in _group(entries, lambda entry: directory_of(entry.path)):
+        trust_context = add_status_beside(base_context, directory_of(same_directory[0].path))
+        for same_options in _group(same_directory, lambda entry: entry.options):
+            yield from _verify_together(same_options, files, trust_context)
 
 
 def _verify_together(
-    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], trust_context: TrustContext
+    entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], trust_context: TrustContext
 ) -> _Results:
-    """Verify a bundle once for all its files.  If only some may be at fault, halve them to find which."""
-    options, half = listed[0].demands, len(listed) // 2
+    """Verify several files against one bundle. If only some may have caused an error, bisect to find them."""
+    options, half = entries[0].options, len(entries) // 2
     result: Result
     try:
         result = judge(
-            tuple(files[entry] for entry in listed), directory_of(listed[0].path), trust_context, options
+            tuple(files[entry] for entry in entries), directory_of(entries[0].path), trust_context, options
         )
     except UserFacingError as error:
         result = error
@@ -148,16 +161,16 @@ def _verify_together(
         and isinstance(result, UserFacingError)
         and (options.bundle is None or result.code.startswith("artifact."))
     ):
-        yield from _verify_together(listed[:half], files, trust_context)
-        yield from _verify_together(listed[half:], files, trust_context)
+        yield from _verify_together(entries[:half], files, trust_context)
+        yield from _verify_together(entries[half:], files, trust_context)
     else:
-        yield from ((entry, result) for entry in listed)
+        yield from ((entry, result) for entry in entries)
 
 
 def _group(
-    listed: Iterable[ManifestEntry], key: Callable[[ManifestEntry], Hashable]
+    entries: Iterable[ManifestEntry], key: Callable[[ManifestEntry], Hashable]
 ) -> Iterable[list[ManifestEntry]]:
     groups = defaultdict(list)
-    for entry in listed:
+    for entry in entries:
         groups[key(entry)].append(entry)
     return groups.values()

@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a consumer knows before any bundle: their trust file, and the status files at hand."""
+"""Loads the consumer's trust file and the available status files, before any bundle is read.
+
+A status file lists an organization's approved and revoked releases. The primary status file comes from
+``--status``, or else from the trust file's ``status_url``, or else from the directory of the files being
+verified. It is merged with the status file that ``quorumseal trust update`` saved, if there is one, so an
+attacker cannot hide a known revocation by serving an older status file.
+"""
 
 import os
 from datetime import datetime
@@ -15,35 +21,46 @@ from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
 FETCH_SECONDS: Final = 15
-FETCHED: Final = "status_url"
-"""What messages call a fetched status: its address may hold a secret."""
+FETCHED_STATUS_NAME: Final = "status_url"
+"""What messages call a downloaded status file. The URL is not shown, because it may contain a secret."""
 
 
 class TrustContext(Frozen):
-    """Whom a consumer trusts, and what has happened there."""
+    """The organization that a consumer trusts, and what the available status files say about its releases."""
 
     trust: TrustFile
-    """Without ``status_url``, if the consumer stays offline."""
+    """The trust file, with ``status_url`` removed if the consumer specified ``--offline``."""
     status: VerifiedStatus | None
-    """All of them, merged."""
-    looks_beside: bool
+    """The result of merging all loaded status files, or None if there were none."""
+    uses_adjacent_status: bool
+    """Whether to look for ``status.json`` in the directory of the files being verified."""
     fetch_failed: bool
+    """Whether the download from ``status_url`` failed."""
     warnings: tuple[str, ...] = ()
 
     @property
     def hints(self) -> dict[str, str]:
-        """Facts for the explanation of a refused bundle. Only a status file vouches for an earlier root's."""
+        """Extra facts for error messages, which select the advice to get a status file if there is none.
+
+        Only a status file can confirm a bundle that was made under an earlier root of trust.
+        """
         return {} if self.status else {"missing_status": "status.json"}
 
     def revocations_until(self, at: datetime) -> datetime | None:
-        """Nobody knows the future, and a status that claims to says nothing of the present."""
+        """Return the time up to which revocations are known, which is never later than ``at``.
+
+        Returns None if there is no status file, or if the status file is dated in the future.
+        """
         if self.status is None or self.status.as_of - MAX_CLOCK_SKEW > at:
             return None
         return min(self.status.as_of, at)
 
 
 def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool) -> TrustContext:
-    """Open the trust file, the named or fetched status, and the kept one."""
+    """Load the trust file, the specified or downloaded status file, and the saved status file.
+
+    If the download fails, the result contains a warning. An invalid status file raises ``UserFacingError``.
+    """
     trust = read_trust_file(trust_path)
     if offline:
         trust = replace(trust, status_url=None)
@@ -54,82 +71,94 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
     elif url is not None:
         try:
             data = fetch_status(url, trust)
-        except UserFacingError as failure:  # a kept status may still be fresh
+        except UserFacingError as failure:  # The saved status file may still be fresh enough.
             warnings.append(f"{failure.reason}.")
         else:
-            statuses.append(open_status_file(data, FETCHED, trust))
-    if kept := read_kept_status(trust_path, trust):
-        statuses.append(kept)
-    with explaining(organisation=trust.organisation, document=kept_status_path(trust_path)):
+            statuses.append(open_status_file(data, FETCHED_STATUS_NAME, trust))
+    if saved := read_saved_status(trust_path, trust):
+        statuses.append(saved)
+    with explaining(organisation=trust.organisation, document=saved_status_path(trust_path)):
         status = merge_statuses(statuses) if statuses else None
-    looks_beside = status_path is None and url is None
     return TrustContext(
         trust=trust,
         status=status,
-        looks_beside=looks_beside,
+        uses_adjacent_status=status_path is None and url is None,
         fetch_failed=bool(warnings),
         warnings=tuple(warnings),
     )
 
 
 def add_status_beside(trust_context: TrustContext, directory: str) -> TrustContext:
-    """Pass over a false one: whoever put it there could as well have left it out."""
+    """Merge a directory's ``status.json`` into the context, unless another source was configured.
+
+    An invalid file causes only a warning, because an attacker who can place the file could also delete it.
+    """
     path = os.path.join(directory, "status.json")
     if trust_context.fetch_failed and os.path.lexists(path):
-        warning = f"{shell_quote(path)} was not read, because of status_url: name it with --status."
+        warning = f"{shell_quote(path)} was ignored because status_url is set. To use it, add --status."
         return replace(trust_context, warnings=(*trust_context.warnings, warning))
-    if not trust_context.looks_beside or not os.path.lexists(path):
+    if not trust_context.uses_adjacent_status or not os.path.lexists(path):
         return trust_context
     try:
-        beside = read_status_file(path, trust_context.trust)
+        status = read_status_file(path, trust_context.trust)
     except UserFacingError as error:
-        warning = f"A status file was passed over: {error.reason}."
+        warning = f"A status file was ignored: {error.reason}."
         return replace(trust_context, warnings=(*trust_context.warnings, warning))
     with explaining(organisation=trust_context.trust.organisation, document=path):
         return replace(
             trust_context,
-            status=merge_statuses([beside, trust_context.status] if trust_context.status else [beside]),
+            status=merge_statuses([status, trust_context.status] if trust_context.status else [status]),
         )
 
 
-def kept_status_path(trust_path: str) -> str:
+def saved_status_path(trust_path: str) -> str:
+    """Return the path at which ``quorumseal trust update`` saves the status file for a trust file."""
     return trust_path.removesuffix(".json") + ".status.json"
 
 
-def read_kept_status(trust_path: str, trust: TrustFile) -> VerifiedStatus | None:
-    path = kept_status_path(trust_path)
+def read_saved_status(trust_path: str, trust: TrustFile) -> VerifiedStatus | None:
+    """Read and verify the status file that is saved next to a trust file. Returns None if there is none."""
+    path = saved_status_path(trust_path)
     try:
         return read_status_file(path, trust) if os.path.lexists(path) else None
     except UserFacingError as error:
-        error.next_step = "If you know why, delete that file, and run quorumseal trust update."
+        error.next_step = 'If you know what caused this, delete that file and run "quorumseal trust update".'
         raise
 
 
 def read_trust_file(path: str) -> TrustFile:
-    with explaining(organisation="the organisation", document=path, trust=path, kind="a trust file"):
+    """Read a trust file. Raises ``UserFacingError`` if it is unreadable or invalid."""
+    with explaining(organisation="the publisher", document=path, trust=path, kind="a trust file"):
         return read_trust(read_bytes(path, MAX_DOCUMENT_BYTES))
 
 
 def read_status_file(path: str, trust: TrustFile) -> VerifiedStatus:
+    """Read a status file and verify it against the trust file. Its age is not checked."""
     return open_status_file(read_status_bytes(path, trust), path, trust)
 
 
 def read_status_bytes(path: str, trust: TrustFile) -> bytes:
+    """Return a status file's unverified contents. ``trust`` only supplies a name for error messages."""
     with explaining(organisation=trust.organisation, document=path):
         return read_bytes(path, MAX_DOCUMENT_BYTES)
 
 
 def open_status_file(data: bytes, name: str, trust: TrustFile) -> VerifiedStatus:
+    """Verify a status file's contents against the trust file. Error messages call the file ``name``."""
     with explaining(organisation=trust.organisation, document=name, kind="a status file"):
         return open_status(data, trust)
 
 
 def fetch_status(url: str, trust: TrustFile) -> bytes:
-    from quorumseal.system.http_client import HttpRequestError, fetch  # as slow to load as all the rest
+    """Download a status file, and return its unverified contents."""
+    # The HTTP client takes as long to import as everything else that ``verify`` needs.
+    from quorumseal.system.http_client import HttpRequestError, fetch
 
     try:
         return fetch(url, max_bytes=MAX_DOCUMENT_BYTES, seconds=FETCH_SECONDS)
     except HttpRequestError as error:
-        reason = f"The server at status_url gave no status file: {visible(str(error))}"
-        next_step = f"Try again later, or get {trust.organisation}'s status.json and name it with --status."
+        reason = f"The status file could not be downloaded from status_url: {visible(str(error))}"
+        next_step = (
+            f"Try again later, or get {trust.organisation}'s status.json and specify it with --status."
+        )
         raise UserFacingError("status.missing", reason, next_step) from None

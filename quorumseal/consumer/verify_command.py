@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal verify``."""
+"""Implements ``quorumseal verify``, which checks files or container images against an approved release."""
 
 import sys
 from argparse import ArgumentParser
@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.cli.options import AtOption, CommandOptions, add_at_option, at_warnings
 from quorumseal.consumer.verification import VerifyOptions, verify_image, verify_paths
 from quorumseal.consumer.verified_screen import (
-    draw_grounds,
+    draw_details,
     draw_verified,
     files_json,
     revocations_line,
@@ -21,13 +21,15 @@ from quorumseal.system.files import remove_file
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 
 ABOUT: Final = """\
-Check that files are a release that a quorum approved. Bundle and status file
-are found beside the first path. Only exit code 0 means that you may use them.
+Verify that files belong to a release that a quorum approved. By default, the
+bundle and the status file are read from the directory that contains the first
+path. Use the files only if the exit code is 0.
 
   quorumseal verify widget.tar.gz --trust trust.json --version 1.0
 
-Exit codes: 0 verified, 1 a defect, 2 wrong usage or an unreadable file,
-3 refused, 4 revoked, held or lapsed, 6 a break-glass, 7 cannot tell now."""
+Exit codes: 0 verified; 1 internal error; 2 usage error or unreadable file;
+3 verification failed; 4 revoked, on hold, or expired; 6 emergency approval
+only; 7 cannot be determined now."""
 
 
 class Options(CommandOptions, AtOption):
@@ -54,30 +56,32 @@ class Options(CommandOptions, AtOption):
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     parser.usage = "%(prog)s PATH... --trust FILE [OPTION...]"
-    add("paths", nargs="*", metavar="PATH", help="a file, or a directory with the whole release")
-    add("--image", help="verify an image in its registry, in place of paths")
-    add("--trust", metavar="FILE", help="the trust file that you got from the organisation")
-    add("--bundle", metavar="FILE", help="the release's PRODUCT@VERSION.quorumseal.json")
-    add("--status", metavar="FILE", help="the organization's status.json, with revocations")
-    add("--product", metavar="NAME", help="refuse any other product")
-    add("--version", help="refuse any other version, such as an older one")
+    add("paths", nargs="*", metavar="PATH", help="a file, or a directory that contains the whole release")
+    add("--image", help="verify a container image in its registry instead of files")
+    add("--trust", metavar="FILE", help="the trust file that you got from the publisher")
+    add("--bundle", metavar="FILE", help="the release's bundle (PRODUCT@VERSION.quorumseal.json)")
+    add("--status", metavar="FILE", help="the publisher's status.json, which lists revocations")
+    add("--product", metavar="NAME", help="accept only this product")
+    add("--version", help="accept only this version, which prevents a downgrade")
     add("--renamed", action="store_true", help="accept files and bundles that you renamed")
-    add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
-    add("--allow-demo", action="store_true", help="accept what quorumseal try has released")
-    add("--platform-signed", action="store_true", help="accept them on the release key's word")
-    add("--offline", action="store_true", help="do not fetch the trust file's status_url")
-    add("--require-timestamp", metavar="FILE", help="demand one by the authority with this root")
+    add("--allow-break-glass", action="store_true", help="accept a release with only emergency approval")
+    add("--allow-demo", action="store_true", help='accept a release made by "quorumseal try"')
+    add("--platform-signed", action="store_true", help="accept files that only the release key vouches for")
+    add("--offline", action="store_true", help="do not download the status file from status_url")
+    add(
+        "--require-timestamp", metavar="FILE", help="require a timestamp that chains to this root certificate"
+    )
     add_at_option(parser)
-    add("--manifest", metavar="FILE", help="verify all files in this list, in place of paths")
-    add("--junit", metavar="FILE", help="with --manifest: write the results as JUnit XML")
-    add("--explain", action="store_true", help="also show digests and keys")
+    add("--manifest", metavar="FILE", help="verify everything listed in this file instead of paths")
+    add("--junit", metavar="FILE", help="with --manifest, write the results as JUnit XML")
+    add("--explain", action="store_true", help="also show the digests and keys that were checked")
 
 
 def run(options: Options) -> int:
     if options.junit is not None:
         if options.manifest is None:
-            raise UserFacingError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
-        remove_file(options.junit)  # no green report may outlive a run that fails
+            raise UserFacingError("usage.arguments", "--junit requires a manifest", "Add --manifest FILE.")
+        remove_file(options.junit)  # If this run fails early, an old passing report must not remain.
     verify_options = VerifyOptions(
         bundle=options.bundle,
         status=options.status,
@@ -92,17 +96,16 @@ def run(options: Options) -> int:
         at=options.at or datetime.now(UTC),
     )
     if options.image is not None and (options.paths or options.manifest is not None):
-        raise UserFacingError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
+        reason = "--image cannot be combined with paths or --manifest"
+        raise UserFacingError("usage.arguments", reason, "To verify several items, list them in a manifest.")
     if options.platform_signed and (options.image is not None or options.manifest is not None):
-        raise UserFacingError(
-            "usage.arguments", "--platform-signed is for paths", "Name the files or their directory."
-        )
+        reason = "--platform-signed cannot be combined with --image or --manifest"
+        raise UserFacingError("usage.arguments", reason, "Specify the files or their directory instead.")
     if options.manifest is not None:
         if options.paths or options.explain:
-            reason = "--manifest takes neither paths nor --explain"
-            raise UserFacingError(
-                "usage.arguments", reason, "Put the files into the list, or verify them apart."
-            )
+            reason = "--manifest cannot be combined with paths or --explain"
+            next_step = "Add the files to the manifest, or verify them in a separate command."
+            raise UserFacingError("usage.arguments", reason, next_step)
         from quorumseal.consumer.manifest_command import run_manifest
 
         return run_manifest(
@@ -114,8 +117,10 @@ def run(options: Options) -> int:
             as_json=options.json,
         )
     if options.trust is None:
-        next_step = "Get the organization's trust.json once, from a source that you trust, and add --trust."
-        raise UserFacingError("usage.arguments", "Nothing says whom you trust", next_step)
+        next_step = (
+            "Get trust.json from the publisher through a channel that you trust, and add --trust trust.json."
+        )
+        raise UserFacingError("usage.arguments", "No trust file was specified", next_step)
 
     try:
         if options.image is not None:
@@ -132,8 +137,8 @@ def run(options: Options) -> int:
     screen = Screen(sys.stdout)
     draw_verified(screen, verified, options.paths if options.image is None else [options.image])
     if options.explain:
-        draw_grounds(screen, verified)
+        draw_details(screen, verified)
     for warning in warnings:
         screen.say(Severity.WARNING, warning)
-    screen.say(*revocations_line(verified.known, at=verify_options.at))
+    screen.say(*revocations_line(verified.trust_context, at=verify_options.at))
     return ExitCode.DONE

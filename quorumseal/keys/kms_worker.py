@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The child that talks to a key service: its libraries may hang, swell, or log what they have sent."""
+"""The child process that ``kms`` starts to communicate with a key management service.
+
+The client libraries run in a separate process because they might hang, use too much memory, or log the
+credentials that they send.
+"""
 
 import resource
 import sys
@@ -12,7 +16,7 @@ _MAX_MEMORY_BYTES: Final = 2 << 30
 
 
 def sign(address: str, public: PublicKey, message: bytes) -> str:
-    """Log in anew each time: a token may have been renewed."""
+    """Return a signature in hexadecimal. Each call logs in again, in case the access token was renewed."""
     from securesystemslib.signer import Signer, SSlibKey  # type: ignore[attr-defined]
 
     if public.scheme is Scheme.ED25519:
@@ -23,13 +27,13 @@ def sign(address: str, public: PublicKey, message: bytes) -> str:
 
 
 def serve(address: str, pem: str) -> None:
-    """Answer each line, a message in hex, with a line."""
-    with suppress(ValueError, OSError):  # a lower limit stands
+    """Read hex-encoded messages from standard input, and write a signature or an error name for each line."""
+    with suppress(ValueError, OSError):  # If the process already has a lower limit, that limit remains.
         resource.setrlimit(resource.RLIMIT_DATA, (_MAX_MEMORY_BYTES, _MAX_MEMORY_BYTES))
     for line in sys.stdin:
         try:
             answer = f"signature {sign(address, PublicKey.from_pem(pem), bytes.fromhex(line))}"
-        except Exception as error:  # each library has errors of its own
+        except Exception as error:  # Each client library has its own exception types.
             answer = f"error {type(error).__name__} {getattr(error, 'status_code', None) or ''}"
         sys.stdout.write(answer + "\n")
         sys.stdout.flush()

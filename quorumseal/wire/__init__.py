@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How agents reach the coordinator: a ``link`` is a ``connection`` over gRPC, or carried ``transfers``.
+"""Defines how agents communicate with the coordinator, either over gRPC or through transfer files.
 
-``channels`` finds the address that serves; ``call_tokens`` and ``invitations`` say who calls; ``messages``
-and ``errors`` are read as hostile on both sides; an ``allowance`` bounds the time of a command.  None is
-imported here, so that transfers need no gRPC.
+``transport`` defines the operations that an agent needs. ``grpc_client`` implements them over the network.
+It uses ``channels`` to fail over between the coordinator's addresses, and ``time_budget`` to limit how long
+a command waits. ``transfer_files`` defines the file format for signers who have no network connection.
+
+The client and the coordinator share the remaining modules. ``auth_tokens`` and ``invitations`` identify the
+caller. ``messages`` and ``errors`` convert values to and from the protobuf types in ``v1``, and treat
+everything that they read as untrusted.
+
+This file imports none of those modules, so transfer files can be used without gRPC installed.
 """
 
 import os
 
-# gRPC has no option for the version of TLS.  With only a cipher that needs a shared secret, which nobody has,
-# nothing older than 1.3 is spoken.
+# gRPC has no option for the minimum TLS version. This list, which applies only to TLS 1.2 and earlier, allows
+# one cipher suite that needs a pre-shared key. No such key is configured, so only TLS 1.3 can be negotiated.
 os.environ["GRPC_SSL_CIPHER_SUITES"] = "ECDHE-PSK-CHACHA20-POLY1305"
-os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # its own lines may repeat what a coordinator has sent
+# gRPC's log messages could print untrusted text from the coordinator to the terminal.
+os.environ.setdefault("GRPC_VERBOSITY", "NONE")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The token by which a coordinator knows its caller.
+"""Creates and parses the bearer tokens that authenticate an agent's RPCs to the coordinator.
 
-An agent key signs the organization's name and an instant at most an hour ahead.  The signed text can be
-neither a cosignature nor an envelope, and the coordinator chooses nothing in it.  So a thief of a token can
-use it until it ends, and cannot have anything else signed.
+To create a token, an agent signs the organization's name and an expiry time one hour in the future. The
+signed text cannot be mistaken for a cosignature or an envelope, and the coordinator chooses no part of it. An
+attacker who steals a token can therefore use it until it expires, but cannot get anything else signed.
 """
 
 from base64 import urlsafe_b64decode, urlsafe_b64encode
@@ -18,10 +18,10 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 CALL_HEADER: Final = "authorization"
 VERSION_HEADER: Final = "quorumseal-version"
 TOKEN_LIFETIME: Final = timedelta(hours=1)
-TOKEN_RENEWED_AFTER: Final = timedelta(seconds=10)
-"""Agents make a new token after this time: it shows the caller's clock."""
+TOKEN_RENEWAL_INTERVAL: Final = timedelta(seconds=10)
+"""How often agents create a new token. The coordinator reads the caller's clock from the token's expiry."""
 MAX_TOKEN_LIFETIME: Final = timedelta(minutes=70)
-"""How far ahead a token may end: its lifetime, and ten minutes for a fast clock."""
+"""The longest accepted time until a token expires, which allows for a clock that is ten minutes fast."""
 
 _SCHEME: Final = "Quorumseal "
 _KEY_BYTES, _EXPIRY_BYTES, _SIGNATURE_BYTES = 32, 8, 64
@@ -29,21 +29,23 @@ _YEAR_9999: Final = 253_370_764_800
 
 
 class AuthToken(Frozen):
-    """The token that came with a call; unverified."""
+    """An authentication token. A parsed token is unverified until ``check_signed`` has been called."""
 
     key: bytes
-    """The bare Ed25519 key."""
+    """The caller's raw Ed25519 public key."""
     expires: int
-    """POSIX seconds."""
+    """The expiry time, in seconds since the Unix epoch."""
     signature: Hidden[bytes]
 
     @classmethod
     def make(cls, organisation: str, key: PrivateKey, *, at: datetime) -> Self:
+        """Create a token that is valid for ``TOKEN_LIFETIME``, starting at the time ``at``."""
         expires = int((at + TOKEN_LIFETIME).timestamp())
         return cls(key=key.public.raw, expires=expires, signature=key.sign(_text(organisation, expires)))
 
     @classmethod
     def read(cls, headers: Sequence[str]) -> Self:
+        """Parse an RPC's authorization headers. There must be exactly one, in canonical encoding."""
         require(len(headers) == 1, "caller.token")
         try:
             data = urlsafe_b64decode(headers[0].removeprefix(_SCHEME) + "=")
@@ -54,8 +56,8 @@ class AuthToken(Frozen):
             expires=int.from_bytes(data[_KEY_BYTES : _KEY_BYTES + _EXPIRY_BYTES]),
             signature=data[_KEY_BYTES + _EXPIRY_BYTES :],
         )
-        is_whole = len(token.signature) == _SIGNATURE_BYTES and token.expires < _YEAR_9999
-        require(is_whole and str(token) == headers[0], "caller.token")
+        is_well_formed = len(token.signature) == _SIGNATURE_BYTES and token.expires < _YEAR_9999
+        require(is_well_formed and str(token) == headers[0], "caller.token")
         return token
 
     def __str__(self) -> str:
@@ -63,17 +65,20 @@ class AuthToken(Frozen):
         return _SCHEME + urlsafe_b64encode(data).decode().rstrip("=")
 
     def check_signed(self, key: PublicKey, organisation: str) -> None:
+        """Raise ``caller.unknown`` unless ``key`` signed this token for the given organization."""
         try:
             key.verify(self.signature, _text(organisation, self.expires))
         except BadSignatureError:
-            raise QuorumsealError("caller.unknown") from None  # a forger does not learn whose keys are known
+            # An unknown key causes the same error, so an attacker cannot find out which keys are registered.
+            raise QuorumsealError("caller.unknown") from None
 
     @property
     def signed_at(self) -> datetime:
+        """When the token was created, according to the caller's clock."""
         return datetime.fromtimestamp(self.expires, UTC) - TOKEN_LIFETIME
 
     def holds_at(self, at: datetime) -> bool:
-        """Whether it has not ended, and does not end later than an honest token."""
+        """Whether the token is unexpired at the given time, and expires within ``MAX_TOKEN_LIFETIME``."""
         return at.timestamp() < self.expires <= (at + MAX_TOKEN_LIFETIME).timestamp()
 
 

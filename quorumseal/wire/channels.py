@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One call to whichever of a coordinator's addresses serves, within a bounded time."""
+"""Sends RPCs to the coordinator, with timeouts, retries, and failover between its addresses."""
 
 import random
 import threading
@@ -13,7 +13,7 @@ import grpc
 from quorumseal.errors import CoordinatorError, QuorumsealError
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.version import VERSION
-from quorumseal.wire.auth_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, VERSION_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import CALL_HEADER, TOKEN_RENEWAL_INTERVAL, VERSION_HEADER, AuthToken
 from quorumseal.wire.errors import (
     ERROR_TRAILER,
     PASSING_CODES,
@@ -24,22 +24,22 @@ from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
 
-PATIENCE_SECONDS: Final = 10.0
-"""Longer than a standby needs to take over, so that no command fails meanwhile."""
+RETRY_SECONDS: Final = 10.0
+"""How long to keep retrying. A standby takes over sooner than this, so commands survive a failover."""
 MAX_ANSWER_BYTES: Final = 32 << 20
 _MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 _OPTIONS: Final = (
     ("grpc.max_receive_message_length", MAX_ANSWER_BYTES),
-    ("grpc.enable_retries", 0),  # only we know which errors pass
+    ("grpc.enable_retries", 0),  # ChannelPool does the retrying, because it knows which errors are temporary.
     ("grpc.enable_http_proxy", 0),
-    ("grpc.service_config_disable_resolution", 1),  # no record in the DNS sets options
-    ("grpc.use_local_subchannel_pool", 1),  # a new link does not inherit another's wait to reconnect
-    ("grpc.keepalive_time_ms", 5_000),  # a frozen coordinator is noticed after eight seconds
+    ("grpc.service_config_disable_resolution", 1),  # DNS records must not be able to change these options.
+    ("grpc.use_local_subchannel_pool", 1),  # A new channel must not inherit another's reconnection backoff.
+    ("grpc.keepalive_time_ms", 5_000),  # With the timeout, this detects a frozen coordinator in 8 seconds.
     ("grpc.keepalive_timeout_ms", 3_000),
     ("grpc.http2.ping_timeout_ms", 3_000),
-    ("grpc.http2.max_pings_without_data", 0),  # by default, a call that waits soon stops its pings
+    ("grpc.http2.max_pings_without_data", 0),  # By default, gRPC stops sending pings during a long poll.
     ("grpc.initial_reconnect_backoff_ms", 200),
-    ("grpc.min_reconnect_backoff_ms", 2_000),  # a distant or busy server needs that long to connect
+    ("grpc.min_reconnect_backoff_ms", 2_000),  # Connecting to a distant or busy server can take this long.
     ("grpc.max_reconnect_backoff_ms", 1_000),
 )
 _CAUSES: Final = {
@@ -48,18 +48,21 @@ _CAUSES: Final = {
     "DNS resolution failed": "name",
     "errors resolving": "name",
 }
-"""By a phrase in gRPC's text.  That text is not shown: a hostile coordinator may have written it."""
+"""Maps phrases in gRPC's error text to causes. The text is never shown, as the coordinator can control it."""
 
 
 class _NoAnswerError(Exception):
-    """Another address, or another attempt, may have an answer."""
+    """An RPC attempt failed in a way that a retry, or another of the coordinator's addresses, might not."""
 
     def __init__(self, cause: str) -> None:
         self.cause = cause
 
 
 class ChannelPool:
-    """A channel for each address, so each name is resolved anew; safe for several threads."""
+    """A thread-safe set of gRPC channels, one for each of the coordinator's addresses.
+
+    Each channel resolves its own host name, so DNS changes are picked up when the channel reconnects.
+    """
 
     def __init__(
         self,
@@ -67,23 +70,40 @@ class ChannelPool:
         certificate_pem: bytes | None,
         organisation: str,
         key: PrivateKey | str,
-        patience: float,
+        retry_seconds: float,
         time_budget: CoordinatorTimeBudget,
     ) -> None:
-        """A job has no ``key``: in its place stands its whole header."""
-        self._address, self._organization, self._key, self._patience = address, organisation, key, patience
-        self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
-        self.allowance, self._current = time_budget, 0
+        """Create the channels without connecting yet.
+
+        Args:
+            address: One or more ``HOST:PORT`` addresses, separated by commas.
+            certificate_pem: The coordinator's pinned certificate, or None to use the system's authorities.
+            organisation: The organization's name, which is signed as part of each authentication token.
+            key: The key that signs authentication tokens. A CI job passes its authorization header instead.
+            retry_seconds: How many seconds to keep retrying after all addresses have failed once.
+            time_budget: The limit on the total time spent in RPCs.
+        """
+        self._address, self._organization, self._key, self._retry_seconds = (
+            address,
+            organisation,
+            key,
+            retry_seconds,
+        )
+        self._channels = [_open_channel(target, certificate_pem) for target in read_addresses(address)]
+        self.time_budget, self._current = time_budget, 0
         self._token: AuthToken | None = None
         self._closed = threading.Event()
 
     def call(self, method: str, request: bytes, *, seconds: float) -> bytes:
-        """Return an answer.  One attempt has so many seconds; what fails sooner is tried again."""
-        with self.allowance.running():
+        """Send a serialized request, retrying after temporary failures, and return the serialized response.
+
+        ``seconds`` is the timeout for each attempt. If all addresses time out, the RPC is not retried.
+        """
+        with self.time_budget.running():
             return self._try_all(method, request, seconds)
 
     def _try_all(self, method: str, request: bytes, seconds: float) -> bytes:
-        gives_up_at: float | None = None
+        retry_deadline: float | None = None
         pause = _MIN_PAUSE_SECONDS
         while True:
             causes, first = [], self._current
@@ -97,18 +117,19 @@ class ChannelPool:
                 else:
                     self._current = index
                     return answer
-            # Patience begins with the first failure, since a dead machine is noticed only after a while.
-            gives_up_at = gives_up_at or time.monotonic() + self._patience
+            # The retry period starts at the first failure, because detecting a dead server takes some time.
+            retry_deadline = retry_deadline or time.monotonic() + self._retry_seconds
             pause = min(2 * pause, _MAX_PAUSE_SECONDS)
-            spread = pause * random.uniform(0.5, 1)  # noqa: S311 - spreads load, guards nothing
+            delay = pause * random.uniform(0.5, 1)  # noqa: S311 - retry jitter is not security-sensitive
             if (
                 set(causes) == {"slow"}
-                or time.monotonic() + spread > gives_up_at
-                or self._closed.wait(spread)
+                or time.monotonic() + delay > retry_deadline
+                or self._closed.wait(delay)
             ):
                 raise self.unreachable(min(causes, key=lambda cause: cause == "coordinator.standby"))
 
     def unreachable(self, cause: str) -> QuorumsealError:
+        """Return the ``coordinator.unreachable`` error for this pool's addresses and the given cause."""
         return QuorumsealError("coordinator.unreachable", address=self._address, cause=cause)
 
     def close(self) -> None:
@@ -117,7 +138,7 @@ class ChannelPool:
             channel.close()
 
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
-        if (seconds := min(seconds, self.allowance.seconds_left)) <= 0:
+        if (seconds := min(seconds, self.time_budget.seconds_left)) <= 0:
             raise self.unreachable("slow")
         metadata = ((CALL_HEADER, self._fresh_header()), (VERSION_HEADER, VERSION))
         try:
@@ -125,20 +146,20 @@ class ChannelPool:
             return call(request, seconds, metadata)
         except grpc.RpcError as error:
             raise _read_error(error) from None
-        except ValueError:  # another thread has closed the channel
+        except ValueError:  # Another thread has closed the channel.
             raise _NoAnswerError("broken") from None
 
     def _fresh_header(self) -> str:
         if isinstance(self._key, str):
             return self._key
         at, token = datetime.now(UTC), self._token
-        if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWED_AFTER:
+        if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWAL_INTERVAL:
             self._token = token = AuthToken.make(self._organization, self._key, at=at)
         return str(token)
 
 
 def _read_error(error: grpc.RpcError) -> Exception:
-    trailers: Any = error.trailing_metadata() or ()  # its stub does not know that these are pairs
+    trailers: Any = error.trailing_metadata() or ()  # The type stubs do not declare the items as pairs.
     for name, value in trailers:
         if name == ERROR_TRAILER:
             failure = read_error(value)
@@ -148,22 +169,22 @@ def _read_error(error: grpc.RpcError) -> Exception:
         return _NoAnswerError("slow")
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and "larger than max" in details:
         return CoordinatorError("limit.size")
-    return _NoAnswerError(next((ours for its, ours in _CAUSES.items() if its in details), "broken"))
+    return _NoAnswerError(next((cause for phrase, cause in _CAUSES.items() if phrase in details), "broken"))
 
 
 def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:
-    """Connect to a server with this certificate, or with one that the system's authorities signed."""
+    """Create a TLS channel that trusts ``certificate_pem``, or the system's authorities if it is None."""
     options: list[tuple[str, int | str]] = list(_OPTIONS)
     if certificate_pem is not None:
         options.append(("grpc.ssl_target_name_override", SERVER_NAME))
     roots = _system_authorities() if certificate_pem is None else certificate_pem
-    if roots == b"":  # gRPC would take its own authorities
+    if roots == b"":  # Given an empty value, gRPC would silently trust its built-in authorities.
         raise QuorumsealError("certificate.malformed")
     return grpc.secure_channel(f"dns:///{address}", grpc.ssl_channel_credentials(roots), options)
 
 
 def _system_authorities() -> bytes | None:
-    """Return the system's certificate authorities (PEM), which gRPC does not use by itself."""
+    """Return the system's certificate authorities as PEM, because gRPC does not load them by default."""
     import ssl
 
     paths = ssl.get_default_verify_paths()

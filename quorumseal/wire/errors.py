@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An error travels as a code and facts, never as prose: the machine that shows it has the words."""
+"""Serializes the errors that the coordinator returns to its callers.
+
+An error is sent as a code and a few facts (named values), and the client turns those into sentences. Because
+no free text is accepted, a compromised coordinator cannot display misleading instructions to a signer.
+"""
 
 import re
 from datetime import datetime
@@ -14,7 +18,7 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 ERROR_TRAILER: Final = "quorumseal-refusal-bin"
 MAX_ERROR_BYTES: Final = 4096
-"""gRPC drops trailers of twice that."""
+"""gRPC drops trailers that are twice this size."""
 MAX_FACTS: Final = 8
 MAX_TEXTS_PER_FACT: Final = 16
 
@@ -28,15 +32,15 @@ PASSING_CODES: Final = frozenset(
         "coordinator.storage",
     }
 )
-"""Another coordinator, or this one in a moment, may answer."""
+"""The codes of temporary errors. A retry, or another of the coordinator's addresses, may succeed."""
 
 STOPPING_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
-"""This coordinator writes nothing until people have acted.  It has not judged what was sent."""
+"""Codes which mean that the coordinator did not process the request, and cannot until someone intervenes."""
 
 _CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
 _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
-"""A name, version or digest.  It has no space, so a coordinator puts no sentence or command on a screen."""
+"""Matches a name, version, or digest. Spaces are excluded, so a fact cannot be a sentence or a command."""
 _FAMILIES: Final = re.compile(
     r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrollment|extension|hold"
     r"|invitation|job|limit|message|proposal|reminder|report|request|statement"
@@ -55,11 +59,11 @@ _CODES: Final = frozenset(
         "status.missing",
     }
 )
-"""What a coordinator may say.  A revocation or a fork only one's own machine finds out."""
+"""Other codes that a coordinator may return. Only the client may report a revocation or a split view."""
 
 
 def write_error(error: QuorumsealError) -> bytes:
-    """Return the code, and those facts that a caller would take."""
+    """Serialize an error's code, and those of its facts that ``read_error`` would accept."""
     message = wire.Refusal(code=error.code)
     for name, fact in list(error.facts.items())[:MAX_FACTS]:
         written = _write_fact(fact)
@@ -71,7 +75,10 @@ def write_error(error: QuorumsealError) -> bytes:
 
 
 def read_error(data: bytes) -> CoordinatorError:
-    """Return an error that a coordinator may make, with those facts that are plain words and numbers."""
+    """Parse the coordinator's untrusted error, keeping only facts that are single words, numbers, or times.
+
+    If the code is malformed or is not allowed from a coordinator, the result is ``coordinator.refused``.
+    """
     try:
         message = wire.Refusal.FromString(data)
     except DecodeError:
@@ -86,6 +93,7 @@ def read_error(data: bytes) -> CoordinatorError:
 
 
 def may_refuse_with(code: str) -> bool:
+    """Whether clients accept this error code from a coordinator."""
     return code in _CODES | PASSING_CODES | STOPPING_CODES or bool(
         _FAMILIES.fullmatch(code.partition(".")[0])
     )

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The gRPC client.  It bounds each answer in time, size and shape; the replica finds out if it is true."""
+"""The gRPC client with which an agent calls the coordinator.
+
+The coordinator is untrusted, so the client limits the duration and size of every response and checks its
+structure. The client does not verify signatures or log entries. The agent's replica of the log does that.
+"""
 
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -21,7 +25,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.channels import PATIENCE_SECONDS, ChannelPool
+from quorumseal.wire.channels import RETRY_SECONDS, ChannelPool
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
 from quorumseal.wire.messages import (
     MAX_DIGESTS_PER_CALL,
@@ -37,20 +41,20 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 CALL_SECONDS: Final = 10.0
 TRANSFER_SECONDS: Final = 45.0
-"""For all attachments that one asks for, where some are large."""
+"""The total time allowed for one ``get_attachments`` call, which may download large attachments."""
 MIN_BYTES_PER_SECOND: Final = 128 << 10
-"""Of what is sent."""
+"""The slowest supported upload speed. An RPC's timeout is extended according to the size of its request."""
 MAX_PAGE_ENTRIES: Final = 10_000
 MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
-MAX_FILES_BESIDE: Final = 4096
+MAX_SIDECAR_FILES: Final = 4096
 
-_Answer = TypeVar("_Answer", bound=Message)
+_Response = TypeVar("_Answer", bound=Message)
 
 
 class GrpcTransport:
-    """A ``Link`` over gRPC; safe for several threads."""
+    """A thread-safe implementation of ``Transport`` over gRPC. See ``Transport`` for its methods."""
 
     def __init__(self, channels: ChannelPool) -> None:
         self._channels = channels
@@ -59,9 +63,9 @@ class GrpcTransport:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
         request = wire.ReadLogRequest(origin=origin or "", start=start, wait_seconds=wait_seconds)
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
-        with _reading_answer():
+        with _parsing_response():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
-            require(all(len(each) == HASH_SIZE for each in frontier), "coordinator.answer")
+            require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.answer")
             require(
                 page.start <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES, "coordinator.answer"
             )
@@ -90,26 +94,26 @@ class GrpcTransport:
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         found: dict[str, Attachment] = {}
-        wanted, with_large = sorted(set(digests)), False
+        remaining, with_large = sorted(set(digests)), False
         ends_at = time.monotonic() + TRANSFER_SECONDS
-        while wanted:
-            asked, wanted = wanted[:MAX_DIGESTS_PER_CALL], wanted[MAX_DIGESTS_PER_CALL:]
+        while remaining:
+            batch, remaining = remaining[:MAX_DIGESTS_PER_CALL], remaining[MAX_DIGESTS_PER_CALL:]
             seconds = min(TRANSFER_SECONDS if with_large else CALL_SECONDS, ends_at - time.monotonic())
             if seconds <= 0:
                 raise self._channels.unreachable("slow")
-            request = wire.GetAttachmentRequest(digests=asked, with_large=with_large)
+            request = wire.GetAttachmentRequest(digests=batch, with_large=with_large)
             answer = self._call(request, wire.GetAttachmentResponse, seconds)
-            with _reading_answer():
-                sent = [Attachment(data=data) for data in at_most(len(asked), answer.attachments)]
-                deferred = set(at_most(len(asked), answer.deferred)).intersection(asked)
-            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in asked}
-            require(not with_large or len(deferred) < len(asked), "coordinator.answer")
-            wanted, with_large = [*sorted(deferred), *wanted], bool(deferred)
+            with _parsing_response():
+                sent = [Attachment(data=data) for data in at_most(len(batch), answer.attachments)]
+                deferred = set(at_most(len(batch), answer.deferred)).intersection(batch)
+            found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
+            require(not with_large or len(deferred) < len(batch), "coordinator.answer")
+            remaining, with_large = [*sorted(deferred), *remaining], bool(deferred)
         return found
 
     def get_published(self, request: str | None) -> PublishedRelease:
         answer = self._call(wire.GetPublishedRequest(request=request or ""), wire.GetPublishedResponse)
-        with _reading_answer():
+        with _parsing_response():
             require("/" not in answer.bundle_name, "coordinator.answer")
             return PublishedRelease(
                 bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
@@ -117,8 +121,8 @@ class GrpcTransport:
                 status=answer.status,
                 places=at_most(MAX_PLACES, answer.places),
                 beside=tuple(
-                    (_check_beside(path), answer.beside[path])
-                    for path in at_most(MAX_FILES_BESIDE, sorted(answer.beside))
+                    (_check_sidecar_path(path), answer.beside[path])
+                    for path in at_most(MAX_SIDECAR_FILES, sorted(answer.beside))
                 ),
                 undelivered=tuple(
                     PendingDelivery(add_on=check_name(name), trouble=answer.undelivered[name])
@@ -128,7 +132,7 @@ class GrpcTransport:
 
     def get_pending(self) -> PendingPolicyChanges:
         answer = self._call(wire.GetProposalsRequest(), wire.GetProposalsResponse)
-        with _reading_answer():
+        with _parsing_response():
             proposals = at_most(MAX_PROPOSALS, answer.proposals)
             return PendingPolicyChanges(
                 proposals=tuple(read_object(proposal, Proposal) for proposal in proposals),
@@ -141,6 +145,7 @@ class GrpcTransport:
         self._call(request, wire.PutProposalResponse)
 
     def needs_signing_key(self) -> bool:
+        """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""
         return self._call(wire.GetInvitationRequest(), wire.GetInvitationResponse).needs_signing_key
 
     def enroll(self, enrollment: Envelope) -> None:
@@ -153,11 +158,11 @@ class GrpcTransport:
     def close(self) -> None:
         self._channels.close()
 
-    def _call(self, request: Message, kind: type[_Answer], seconds: float = CALL_SECONDS) -> _Answer:
+    def _call(self, request: Message, kind: type[_Response], seconds: float = CALL_SECONDS) -> _Response:
         method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
-        self._channels.allowance.add(sending := len(data) / MIN_BYTES_PER_SECOND)
+        self._channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
         answer = self._channels.call(method, data, seconds=seconds + sending)
-        with _reading_answer():
+        with _parsing_response():
             return kind.FromString(answer)
 
 
@@ -167,10 +172,19 @@ def connect(
     organisation: str,
     agent_key: PrivateKey,
     *,
-    patience: float = PATIENCE_SECONDS,
+    patience: float = RETRY_SECONDS,
     allowance: CoordinatorTimeBudget | None = None,
 ) -> GrpcTransport:
-    """Return a link at once; its calls reach whichever of the addresses serves."""
+    """Create a transport to the coordinator. No network connection is made until the first RPC.
+
+    Args:
+        address: One or more ``HOST:PORT`` addresses, separated by commas.
+        certificate_pem: The coordinator's pinned certificate, or None to use the system's authorities.
+        organisation: The organization's name.
+        agent_key: The key that authenticates the RPCs.
+        patience: How many seconds to keep retrying after all addresses have failed once.
+        allowance: The limit on the total time spent in RPCs. By default, there is no limit.
+    """
     return GrpcTransport(
         ChannelPool(
             address, certificate_pem, organisation, agent_key, patience, allowance or CoordinatorTimeBudget()
@@ -179,43 +193,54 @@ def connect(
 
 
 def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
-    """Ask whether the invitation is a signer's or an auditor's; refuse one that is used or over."""
+    """Ask the coordinator whether an invitation is for a signer, as opposed to an auditor.
+
+    Raises ``QuorumsealError`` if the invitation has been used or has expired.
+    """
     address, organisation = invitation.address, invitation.organisation
-    link = connect(
+    transport = connect(
         address,
         certificate_pem,
         organisation,
         invitation.key,
         allowance=CoordinatorTimeBudget(COMMAND_SECONDS),
     )
-    with closing(link) as connection:
+    with closing(transport) as connection:
         return connection.needs_signing_key()
 
 
-def start_for_job(address: str, fingerprint: bytes, header: str, ask: wire.StartForJobRequest) -> None:
+def start_for_job(address: str, fingerprint: bytes, header: str, request: wire.StartForJobRequest) -> None:
+    """Request a release for a CI job, which authenticates with the OIDC token in ``header``."""
     certificate = fetch_certificate(address, fingerprint)
-    channels = ChannelPool(address, certificate, "", header, PATIENCE_SECONDS, CoordinatorTimeBudget())
+    channels = ChannelPool(address, certificate, "", header, RETRY_SECONDS, CoordinatorTimeBudget())
     with closing(GrpcTransport(channels)) as connection:
-        connection._call(ask, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001 - no Link has this
+        connection._call(request, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001 - not in Transport
 
 
-def fetch_certificate(listed: str, fingerprint: bytes) -> bytes | None:
-    """Return the certificate that a fingerprint names; without one, a public authority vouches."""
+def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:
+    """Download the coordinator's certificate, and return it as PEM if it matches the fingerprint.
+
+    Each of the comma-separated addresses is tried in order. If the fingerprint is empty, the function returns
+    None, which means that the coordinator's certificate must come from a public certificate authority.
+    """
     if not fingerprint:
         return None
-    error = QuorumsealError("coordinator.unreachable", address=listed, cause="closed")
-    addresses = read_addresses(listed)
+    error = QuorumsealError("coordinator.unreachable", address=address_list, cause="closed")
+    addresses = read_addresses(address_list)
     for address in addresses:
-        shown = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
-        if shown is not None and certificate_fingerprint(shown) == fingerprint:
-            return shown
-        if shown is not None:
+        certificate = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
+        if certificate is not None and certificate_fingerprint(certificate) == fingerprint:
+            return certificate
+        if certificate is not None:
             error = QuorumsealError("coordinator.other_certificate", address=address)
     raise error
 
 
-def _check_beside(path: str) -> str:
-    """Only into the directories of add-ons: else a coordinator could write over a bundle, or an artifact."""
+def _check_sidecar_path(path: str) -> str:
+    """Validate the path of a file that an add-on generated, which must be in that add-on's directory.
+
+    Otherwise, a malicious coordinator could overwrite a bundle or an artifact on the user's computer.
+    """
     add_on, _, name = path.partition("/")
     require(add_on in SIDECAR_DIRECTORIES, "coordinator.answer")
     return f"{add_on}/{check_artifact_name(name)}"
@@ -228,7 +253,7 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
     host, _, port = address.rpartition(":")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE  # the caller compares it with the invitation
+    context.verify_mode = ssl.CERT_NONE  # The caller compares the certificate with the expected fingerprint.
     context.set_alpn_protocols(["h2"])
     try:
         with (
@@ -241,8 +266,8 @@ def _find_certificate(address: str, seconds: float) -> bytes | None:
 
 
 @contextmanager
-def _reading_answer() -> Iterator[None]:
-    """Blame the coordinator for a malformed answer, and repeat nothing of it."""
+def _parsing_response() -> Iterator[None]:
+    """Report a malformed response as ``coordinator.answer``, without quoting any of its untrusted content."""
     try:
         yield
     except (DecodeError, FormatError):

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long a coordinator may keep one command busy, with all its answers together."""
+"""Limits the total time that one command spends waiting for the coordinator.
+
+With only a timeout for each RPC, a malicious coordinator could stall a command with many slow responses.
+"""
 
 import time
 from collections.abc import Iterator
@@ -9,11 +12,14 @@ from typing import Final
 
 COMMAND_SECONDS: Final = 40.0
 STATEMENT_SECONDS: Final = 5.0
-"""What somebody has signed gets its chance, however slow the answers were before."""
+"""Extra time for submitting a signed statement, so it is sent even if earlier RPCs used up the budget."""
 
 
 class CoordinatorTimeBudget:
-    """A clock that stands while people read and files are hashed.  Threads may share only an endless one."""
+    """A countdown that runs only during RPCs, and not while the user reads a screen or files are hashed.
+
+    Threads may share a budget only if it is unlimited, which is the default.
+    """
 
     def __init__(self, seconds: float = inf) -> None:
         self._seconds = seconds
@@ -25,11 +31,15 @@ class CoordinatorTimeBudget:
         return self._seconds - (0 if since is None else time.monotonic() - since)
 
     def add(self, seconds: float) -> None:
-        """Only what this machine sends earns time; nothing that the coordinator sends does."""
+        """Extend the budget, forgiving any overrun.
+
+        Call this only for data that the client sends, so that the coordinator cannot extend its own budget.
+        """
         self._seconds += seconds - min(self.seconds_left, 0)
 
     @contextmanager
     def running(self) -> Iterator[None]:
+        """Charge the time spent in the block to the budget. Nested blocks are counted only once."""
         if self._since is not None:
             yield
             return

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A transfer file is a file that somebody carries: to an air-gapped signer and back, to an auditor, to a restore.
+"""Reads and writes transfer files, which carry log entries and signed statements without a network.
 
-It has one item on each line, so a log of any length is read in little memory.  It imports no gRPC.
+Transfer files are used to exchange data with an air-gapped signer, to export the log for an auditor, and to
+restore a coordinator. Each line is one JSON item, so a log of any length can be read with little memory.
+This module does not import gRPC.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -29,31 +31,31 @@ FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
 _LAST_LINE: Final = b'{"item":"end"}\n'
 _MAX_LINE_BYTES: Final = 32 << 20
 MAX_FORK_LEAVES: Final = 500_000
-"""So many fit on a line."""
+"""The most leaf hashes that a split-view proof can contain and still fit on one line."""
 
 
 class SignedItem(Frozen):
-    """A statement, or an enrollment."""
+    """A signed statement, or a signed enrollment of new keys, in a transfer file."""
 
     envelope: Envelope
     is_enrollment: bool = False
 
 
 class CosignedCheckpoint(JsonObject):
-    """A checkpoint with a witness's line."""
+    """A log checkpoint that includes a witness's cosignature."""
 
     note: Base64
 
 
 class SplitViewProof(JsonObject):
-    """Two checkpoints that the log's key signed, and what shows that no log has both."""
+    """Proof of a split view: two checkpoints, signed by the log's key, that cannot belong to the same log."""
 
     smaller: Base64
     larger: Base64
     frontier: Hashes
-    """Of the larger tree, at the size of the smaller."""
+    """The subtree hashes of the larger Merkle tree, as it was when it had the size of the smaller tree."""
     leaves: Hashes
-    """The hashes of its entries from there on."""
+    """The leaf hashes of the larger tree's remaining entries."""
 
 
 Item: TypeAlias = LogPage | Attachment | Proposal | SignedItem | CosignedCheckpoint | SplitViewProof
@@ -69,18 +71,21 @@ _KINDS: Final[dict[str, type[LogPage | Attachment | Proposal | CosignedCheckpoin
 def check_split_view_proof(
     proof: SplitViewProof, origin: str, keys: Sequence[PublicKey]
 ) -> tuple[Checkpoint, Checkpoint]:
-    """Return the smaller and the larger checkpoint, if keys of this log signed both and no log has both."""
+    """Verify a split-view proof, and return the smaller and the larger checkpoint.
+
+    Raises ``QuorumsealError`` unless the checkpoints conflict and are each signed by one of ``keys``.
+    """
     smaller, larger = (open_checkpoint(note, origin, keys) for note in (proof.smaller, proof.larger))
     with suppress(ValueError):
         past = Frontier(smaller.size, proof.frontier)
         whole, _ = past.extend(proof.leaves)
         if (whole.size, whole.root()) == (larger.size, larger.root) and past.root() != smaller.root:
             return smaller, larger
-    raise ProofError("nothing proves that these checkpoints contradict each other")
+    raise ProofError("the proof does not show that these checkpoints contradict each other")
 
 
 def write_transfer_file(path: str, items: Iterable[Item]) -> None:
-    """Write the whole file, or leave the one that was there."""
+    """Write a transfer file atomically. If writing fails, any existing file is left unchanged."""
     with write_private_file(path, replace=True) as file:
         file.write(FIRST_LINE)
         for item in items:
@@ -89,16 +94,18 @@ def write_transfer_file(path: str, items: Iterable[Item]) -> None:
 
 
 def is_transfer_file(path: str) -> bool:
+    """Whether a file starts with the header of a transfer file. The rest of the file is not checked."""
     with open_plain_file(path) as file:
         return file.read(len(FIRST_LINE)) == FIRST_LINE
 
 
 def read_transfer_file(path: str) -> Iterator[Item]:
-    """Yield the items, unverified; refuse a file that is cut short."""
+    """Yield a transfer file's unverified items. Raises ``UserFacingError`` if it is damaged or truncated."""
     with open_plain_file(path) as raw, BufferedReader(raw) as file:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
-            reason = f"{shell_quote(path)} was not written by fetch --log or --out of this version"
-            raise UserFacingError("transfer.unknown", reason, "Check the name of the file.")
+            reason = f"{shell_quote(path)} is not a transfer file or log export that this version can read"
+            next_step = 'Specify a file that was written with --out or with "quorumseal fetch --log".'
+            raise UserFacingError("transfer.unknown", reason, next_step)
         while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
             try:
                 fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
@@ -112,8 +119,8 @@ def read_transfer_file(path: str) -> Iterator[Item]:
 
 
 def _damaged(path: str) -> UserFacingError:
-    reason = f"{shell_quote(path)} is damaged or cut short"
-    return UserFacingError("transfer.damaged", reason, "Copy it again from where it was made.")
+    reason = f"{shell_quote(path)} is damaged or incomplete"
+    return UserFacingError("transfer.damaged", reason, "Copy it again from the computer that created it.")
 
 
 def _write_item(item: Item) -> dict[str, JsonValue]:
@@ -127,5 +134,5 @@ def _read_item(fields: FieldReader) -> Item:
     if name in ("statement", "enrollment"):
         return SignedItem(envelope=Envelope.read(fields), is_enrollment=name == "enrollment")
     if name not in _KINDS:
-        raise FormatError("this kind of item is unknown")
+        raise FormatError("the item type is unknown")
     return _KINDS[name].read(fields)

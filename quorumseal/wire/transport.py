@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an agent asks of its coordinator.  Every answer is unverified."""
+"""Defines the operations that an agent can request from the coordinator, and the types of their results.
+
+All results are unverified. Callers must verify them before relying on them.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Annotated, Final, Protocol, TypeAlias
@@ -16,6 +19,7 @@ _FULL_PAGE_BYTES: Final = 1 << 20
 
 
 def split_hashes(data: bytes) -> tuple[bytes, ...]:
+    """Split concatenated SHA-256 hashes into individual hashes."""
     return tuple(data[start : start + HASH_SIZE] for start in range(0, len(data), HASH_SIZE))
 
 
@@ -26,24 +30,24 @@ Hashes: TypeAlias = Annotated[tuple[bytes, ...], _JOINED]
 
 
 class LogPage(JsonObject, kw_only=True):
-    """Some entries of one log."""
+    """A range of consecutive entries from one transparency log."""
 
     origin: str
     start: int
-    """The index of the first entry, in that log."""
+    """The index of the page's first entry in the log that ``origin`` names."""
     entries: tuple[Base64, ...]
     frontier: Hashes = ()
-    """Of the tree before ``start``: with it, a checkpoint that does not fit proves a fork."""
+    """The Merkle subtree hashes of the entries before ``start``, which are needed to prove a split view."""
     checkpoint: Base64 = b""
-    """Signed; only the last page of a log has one."""
+    """The log's signed checkpoint. It is empty except on the last page of each log."""
     is_last: bool
-    """No page follows, of this log or of a next one."""
+    """Whether this is the final page, with no more entries in this log or in a successor log."""
 
 
 def cut_pages(
     origin: str, entries: Iterable[bytes], checkpoint: bytes, *, is_last: bool
 ) -> Iterator[LogPage]:
-    """Yield a whole log, in pages that depend on its entries alone."""
+    """Split a whole log into pages, with page boundaries that depend only on the entries."""
     start, page, size = 0, list[bytes](), 0
     for data in entries:
         if size > _FULL_PAGE_BYTES:
@@ -55,63 +59,72 @@ def cut_pages(
 
 
 class PendingPolicyChanges(Frozen):
-    """What is not yet policy."""
+    """The proposals, enrollments, and invitations that have not yet become part of the policy."""
 
     proposals: tuple[Proposal, ...]
     enrollments: tuple[Envelope, ...]
-    """Those whose keys no policy has listed."""
+    """The enrollments whose keys have not been listed in any policy."""
     invited: tuple[str, ...]
-    """Who has not yet enrolled."""
+    """The names of the people who have been invited but have not enrolled yet."""
 
 
 class PendingDelivery(Frozen):
-    """What an add-on still owes for a release."""
+    """Output that an add-on has not yet delivered for a release."""
 
     add_on: str
     trouble: str
-    """Empty while it is on its way."""
+    """The reason for the delay, or an empty string if the delivery is still in progress."""
 
 
 class PublishedRelease(Frozen):
-    """What consumers need of one release."""
+    """The files that consumers need in order to verify one release."""
 
     bundle_name: str
     bundle: bytes
     status: bytes
     places: tuple[str, ...]
-    """Where the coordinator has put them."""
+    """The locations where the coordinator has published the files."""
     beside: tuple[tuple[str, bytes], ...] = ()
-    """What add-ons have made for stock tools, by ``ADD_ON/NAME``; only of a release that stands."""
+    """The path (``ADD_ON/NAME``) and content of each file that add-ons generated, if the release is valid."""
     undelivered: tuple[PendingDelivery, ...] = ()
 
 
 class Transport(Protocol):
-    """A connection to the coordinator, or files that are carried to it and from it."""
+    """An agent's means of communicating with the coordinator: a gRPC connection or transfer files."""
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
-        """Return the page after what the caller has: of the first log for None, of the next after the end.
+        """Return the page that follows the first ``start`` entries of the log named ``origin``.
 
-        Before the founding it has no origin and no entries.  It may wait for something new.
+        If ``origin`` is None, the page is from the organization's first log. If the caller has reached the
+        end of a log that has a successor, the page is from the successor. Before the organization is created,
+        the page has no origin and no entries. If nothing is new, the call may wait up to ``wait_seconds``.
         """
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        """Send a request, decision or declaration, with the attachments that it names."""
+        """Send a signed request, decision, or declaration, with the attachments that it refers to."""
 
-    def cosign(self, note: bytes) -> None: ...
+    def cosign(self, note: bytes) -> None:
+        """Send a checkpoint that this agent has cosigned as a witness."""
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        """Return those that are there."""
+        """Return the requested attachments by digest, omitting any that are not available."""
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
+        """Return the status file, and the bundle for the approved and witnessed request with this digest.
 
-    def get_pending(self) -> PendingPolicyChanges: ...
+        If ``request`` is None, only the status file is returned.
+        """
 
-    def put_proposal(self, proposal: Proposal) -> None: ...
+    def get_pending(self) -> PendingPolicyChanges:
+        """Return the proposals, enrollments, and invitations that are not yet part of the policy."""
 
-    def enroll(self, enrollment: Envelope) -> None: ...
+    def put_proposal(self, proposal: Proposal) -> None:
+        """Propose a policy change, or add signatures to an existing proposal."""
+
+    def enroll(self, enrollment: Envelope) -> None:
+        """Submit the public keys of a new signer, or the replacement keys of an existing signer."""
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        """Return the answer of an add-on's service; nothing if it has none in time."""
+        """Send a message to an add-on on the coordinator. Returns its response, or empty bytes on timeout."""
 
     def close(self) -> None: ...

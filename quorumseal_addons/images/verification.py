@@ -88,7 +88,7 @@ def _verify_with_bundle(
             files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
             bundle=source,
             release=replace(release, artifacts=(artifact,)),
-            known=trust_context,
+            trust_context=trust_context,
             revocations_known_until=trust_context.revocations_until(at),
         )
         require(options.allow_demo or not verified.is_demo, "release.demo")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each error that a consumer can meet has its words."""
+"""Checks that every error a consumer can encounter has a message."""
 
 import ast
 from collections.abc import Iterator
@@ -16,13 +16,13 @@ POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
 
 
 def errors_in_source() -> Iterator[tuple[str, set[str]]]:
-    """Yield each code with the names of its facts.  Only witnesses load the ledger."""
+    """Yield each error code with the names of its facts, skipping the module that only witnesses load."""
     directories = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
     for file in (
-        PACKAGE / "error.py",
+        PACKAGE / "errors.py",
         *(path for directory in directories for path in directory.rglob("*.py")),
     ):
-        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "ledger.py" else ():
+        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "witness_state.py" else ():
             if not isinstance(node, ast.Call):
                 continue
             position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])
@@ -35,7 +35,7 @@ def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:
         return {name for _, name, _, _ in Formatter().parse(text) if name} - KNOWN_TO_CALLERS
 
     for code, facts in errors_in_source():
-        rows = [reason + next_step for each, reason, next_step in EXPLANATIONS if each == code]
+        rows = [reason + next_step for row_code, reason, next_step in EXPLANATIONS if row_code == code]
         assert any(needs(row) <= facts for row in rows), (code, facts)
 
 
@@ -49,6 +49,4 @@ def test_a_code_without_words_is_still_a_error() -> None:
 
 def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
     error = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
-    assert (
-        explain(error).reason == "'a. Run this', b, c, d, e, and 2 more of ⟨U+001B⟩{kind} must be there, too"
-    )
+    assert explain(error).reason == "part of ⟨U+001B⟩{kind} is missing: 'a. Run this', b, c, d, e, and 2 more"

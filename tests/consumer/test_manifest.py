@@ -23,7 +23,7 @@ def write_list(downloads: ConsumerDir, *entries: dict[str, str], name: str = "li
 def codes(downloads: ConsumerDir, options: str) -> tuple[int, list[str | None]]:
     ran = downloads.verify(f"{options} --json")
     assert ran.json["verified"] is (ran.exit == 0)
-    return ran.exit, [each.get("code") for each in ran.json["artifacts"]]
+    return ran.exit, [entry.get("code") for entry in ran.json["artifacts"]]
 
 
 def release_parts(downloads: ConsumerDir, count: int) -> list[dict[str, str]]:
@@ -88,8 +88,8 @@ def test_each_status_is_opened_once(downloads: ConsumerDir, monkeypatch: pytest.
         [{"path": ""}],
         [{"path": "a\0"}],
         *(
-            [{"path": "widget.tar.gz"} | each]
-            for each in ({"version": "0.9"}, {"verison": "1.0"}, {"type": "container"})
+            [{"path": "widget.tar.gz"} | fields]
+            for fields in ({"version": "0.9"}, {"verison": "1.0"}, {"type": "container"})
         ),
     ],
 )

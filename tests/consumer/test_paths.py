@@ -14,7 +14,7 @@ from tests.harness.documents import GOOD, subject
 @pytest.fixture
 def with_directory(downloads: ConsumerDir) -> ConsumerDir:
     files = {"widget.tar.gz": GOOD, "docs/guide.txt": b"guide\n"}
-    downloads.put(BUNDLE, downloads.acme.release(artifacts=tuple(subject(*each) for each in files.items())))
+    downloads.put(BUNDLE, downloads.acme.release(artifacts=tuple(subject(*item) for item in files.items())))
     for name, data in files.items():
         downloads.put(f"dist/{name}", data)
     return downloads

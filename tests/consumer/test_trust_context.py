@@ -36,9 +36,9 @@ def test_no_older_status_hides_the_kept_one(downloads: ConsumerDir, options: str
 def test_only_a_false_status_that_was_found_beside_is_passed_over(downloads: ConsumerDir) -> None:
     downloads.put("status.json", b"{")
     ran = downloads.verify()
-    assert (ran.exit, "passed over: status.json" in ran.out) == (0, True)
-    assert "? Whether it was revoked since:" in ran.out
-    assert "passed over: status.json" in downloads.verify("widget.tar.gz --version 2").err
+    assert (ran.exit, "was ignored: status.json" in ran.out) == (0, True)
+    assert "? It is unknown whether this release has been revoked." in ran.out
+    assert "was ignored: status.json" in downloads.verify("widget.tar.gz --version 2").err
     assert downloads.answer("widget.tar.gz --status status.json") == (3, "format.malformed")
     downloads.put("trust.status.json", b"{")
     assert downloads.answer() == (3, "format.malformed")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal.verify()``, and what a verification loads."""
+"""Tests ``quorumseal.verify()``, and limits the code that a verification loads."""
 
 import json
 import subprocess
@@ -11,8 +11,9 @@ import pytest
 
 import quorumseal
 from tests.harness.consumer_dir import ConsumerDir
+from tests.test_loading import count_code_lines
 
-MAX_LINES_LOADED = 7_500
+MAX_CODE_LINES_LOADED = 1
 
 
 def test_a_program_gets_the_release_and_no_output(
@@ -38,7 +39,7 @@ def test_a_program_gets_a_error_with_code_and_sentence(downloads: ConsumerDir) -
         downloads.acme.now,
     )
     with pytest.raises(
-        quorumseal.QuorumsealError, match=r"^Do not use .* you asked for version 2\.0$"
+        quorumseal.QuorumsealError, match=r"^Do not use .* you expected version 2\.0$"
     ) as caught:
         quorumseal.verify(file, trust=trust, version="2.0", at=at)
     assert caught.value.code == "release.other"
@@ -65,6 +66,10 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     loaded = json.loads(ran.stdout.splitlines()[-1])
     ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]
     assert "quorumseal.kernel.verifier" in loaded
-    assert sum(file.read_bytes().count(b"\n") for file in ours) <= MAX_LINES_LOADED
-    unwanted = "quorumseal.kernel.witness_state quorumseal.system.http_client quorumseal.consumer.manifest socket ssl"
-    assert not loaded.keys() & {*unwanted.split(), "fcntl", "termios", "pwd", "grp", "resource"}
+    assert sum(map(count_code_lines, ours)) <= MAX_CODE_LINES_LOADED
+    unwanted = {
+        "quorumseal.kernel.witness_state",
+        "quorumseal.system.http_client",
+        "quorumseal.consumer.manifest",
+    }
+    assert not loaded.keys() & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}

@@ -33,7 +33,7 @@ def leaves(entries: str) -> tuple[bytes, ...]:
 def proof_of(smaller: str, larger: str, by: str = "log") -> SplitViewProof:
     """Each letter is an entry."""
     one, other, past = (
-        Frontier().extend(leaves(each))[0] for each in (smaller, larger, larger[: len(smaller)])
+        Frontier().extend(leaves(entries))[0] for entries in (smaller, larger, larger[: len(smaller)])
     )
     return SplitViewProof(
         smaller=sign_checkpoint(Checkpoint("log", one.size, one.root()), secret(by)),

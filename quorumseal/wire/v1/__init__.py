@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The wire types, generated from ``protos/`` by ``scripts/generate``."""
+"""The protobuf message types, which ``scripts/generate`` generates from ``protos/``."""

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Judge answers many cases in one process, so that tests can compare two verifiers. It is not shipped.
+// Judge verifies many test cases in one process, so that tests can quickly compare this verifier with the
+// Python verifier. It is not shipped.
 //
-// It reads one JSON object a line, and answers each with a line such as {"exit":3,"code":"quorum.short"}.
+// It reads one JSON object per line, and writes one line for each, such as {"exit":3,"code":"quorum.short"}.
 package main
 
 import (
@@ -15,20 +16,20 @@ import (
 	"quorumseal.dev/verifier/internal/rules"
 )
 
-type question struct {
-	Trust, Bundle []byte // in base64, like each status
+type testCase struct {
+	Trust, Bundle []byte // These files and the status files are encoded in base64.
 	Statuses      [][]byte
 	Files         []struct {
 		Path, SHA256 string
-		InDirectory     bool `json:"in_directory"`
+		InDirectory  bool `json:"in_directory"`
 	}
-	Product, Version string // empty if not named
+	Product, Version string // An empty string accepts any value.
 	Renamed          bool
 	AllowBreakGlass  bool `json:"allow_break_glass"`
 	At               time.Time
 }
 
-type answer struct {
+type result struct {
 	Exit int    `json:"exit"`
 	Code string `json:"code"`
 }
@@ -36,15 +37,15 @@ type answer struct {
 func main() {
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for {
-		var q question
+		var q testCase
 		if err := in.Decode(&q); err == io.EOF {
 			return
 		} else if err != nil {
 			log.Fatal(err)
 		}
-		var a answer
+		var a result
 		if err := judge(q); err != nil {
-			a = answer{rules.AsRefusal(err).Exit(), rules.AsRefusal(err).Code}
+			a = result{rules.AsError(err).Exit(), rules.AsError(err).Code}
 		}
 		if err := out.Encode(a); err != nil {
 			log.Fatal(err)
@@ -52,7 +53,7 @@ func main() {
 	}
 }
 
-func judge(q question) error {
+func judge(q testCase) error {
 	trust, err := rules.ReadTrust(q.Trust)
 	if err != nil {
 		return err
@@ -63,7 +64,7 @@ func judge(q question) error {
 			return err
 		}
 	}
-	status, err := rules.Decide(statuses)
+	status, err := rules.MergeStatuses(statuses)
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func judge(q question) error {
 	for _, file := range q.Files {
 		files = append(files, rules.File{Path: file.Path, Hash: file.SHA256, InDirectory: file.InDirectory})
 	}
-	_, err = rules.Verify(q.Bundle, rules.Question{
+	_, err = rules.Verify(q.Bundle, rules.Input{
 		Trust: trust, Status: status, Files: files, Product: q.Product, Version: q.Version, At: q.At,
 		Renamed: q.Renamed, AllowBreakGlass: q.AllowBreakGlass, Offline: true,
 	})

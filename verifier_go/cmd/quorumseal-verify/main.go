@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Quorumseal-verify says whether a quorum approved exactly these files.
+// Quorumseal-verify checks that files belong to a release that a quorum approved.
 package main
 
 import (

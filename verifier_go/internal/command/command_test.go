@@ -18,14 +18,14 @@ const (
 
 var given = []string{"--trust", "trust.json", "--bundle", "bundle.json", "--at", "2027-01-04T09:30:00Z"}
 
-// enter makes a copy of a conformance case the working directory.
+// enter copies a conformance case to a temporary directory, and makes that the working directory.
 func enter(t *testing.T, name string) {
 	directory := t.TempDir()
 	must(t, os.CopyFS(directory, os.DirFS(filepath.Join(cases, name))))
 	t.Chdir(directory)
 }
 
-// unwrapped checks that a screen fits a terminal, and joins its wrapped lines.
+// unwrapped checks that the output fits in 79 columns, and returns it with its wrapped lines joined.
 func unwrapped(t *testing.T, screen string) string {
 	t.Helper()
 	for line := range strings.SplitSeq(screen, "\n") {
@@ -36,35 +36,36 @@ func unwrapped(t *testing.T, screen string) string {
 	return strings.ReplaceAll(screen, "\n    ", " ")
 }
 
-func expect(t *testing.T, wantedExit int, wantedText string, words ...string) {
+func expect(t *testing.T, wantedExit int, wantedText string, args ...string) {
 	t.Helper()
-	if exit, screen := run(slices.Concat(words, given)...); exit != wantedExit || !strings.Contains(unwrapped(t, screen), wantedText) {
-		t.Errorf("%q: wanted exit %d and\n%s\ngot exit %d and\n%s", words, wantedExit, wantedText, exit, screen)
+	if exit, screen := run(slices.Concat(args, given)...); exit != wantedExit || !strings.Contains(unwrapped(t, screen), wantedText) {
+		t.Errorf("%q: wanted exit %d and\n%s\ngot exit %d and\n%s", args, wantedExit, wantedText, exit, screen)
 	}
 }
 
 func TestScreenSaysWhoApprovedWhatIsKnownAndThatTheTimeWasGiven(t *testing.T) {
 	enter(t, good)
-	expect(t, 0, `✓ widget.tar.gz is widget 1.0, as acme approved it on 4 Jan 2027, 09:00 UTC
+	expect(t, 0, `✓ Verified: widget.tar.gz is widget 1.0, approved by acme on 4 Jan 2027, 09:00 UTC.
   engineering  alice
   security     carol
-· Not revoked up to 4 Jan 2027, 09:00 UTC, says acme's status file
-! Judged as of 4 Jan 2027, 09:30 UTC (--at), not by the clock
+· Not revoked as of 4 Jan 2027, 09:00 UTC, according to acme's status file.
+! This result applies to 4 Jan 2027, 09:30 UTC, because --at was specified.
 `, "widget.tar.gz")
 }
 
 func TestScreenSaysThatAStatusWasPassedOverAndRevocationsAreUnknown(t *testing.T) {
 	enter(t, good)
 	must(t, os.WriteFile("status.json", []byte("{"), 0o600))
-	expect(t, 0, "? Whether it was revoked since: give --status status.json\n! Passed over status.json", "widget.tar.gz")
+	expect(t, 0, "? It is unknown whether this release has been revoked. To check, download acme's latest status.json "+
+		"and specify it with --status.\n! The status.json in the same directory was ignored", "widget.tar.gz")
 }
 
 func TestScreenWarnsOfWhatIsWeakerThanUsual(t *testing.T) {
 	for name, warning := range map[string]string{
-		"V7-newest-policy-would-allow-break-glass":  "counts only until 7 Jan 2027, 09:00 UTC",
-		"C5-waived-check-is-not-stated":             "! Checks that were waived: scan",
+		"V7-newest-policy-would-allow-break-glass":  "expires on 7 Jan 2027, 09:00 UTC",
+		"C5-waived-check-is-not-stated":             "! These checks were waived: scan",
 		"C6-one-own-key-and-passkey-fill-two-seats": " (by passkey)",
-		"C4-machine-that-cannot-ask-has-seat":       " (a machine)",
+		"C4-machine-that-cannot-ask-has-seat":       " (machine signer)",
 	} {
 		enter(t, name)
 		expect(t, 0, warning, "widget.tar.gz", "--allow-break-glass")
@@ -74,8 +75,8 @@ func TestScreenWarnsOfWhatIsWeakerThanUsual(t *testing.T) {
 func TestRefusalHasTheAnswerTheNextStepAndTheCode(t *testing.T) {
 	enter(t, revoked)
 	expect(t, 4, `✗ Do not use widget.tar.gz: acme has revoked it.
-  (the revocation is of widget 1.0)
-  Ask acme which version replaces it. [release.revoked]
+  (the revocation applies to widget 1.0)
+  Ask acme which version replaces this one. [release.revoked]
 `, "widget.tar.gz")
 }
 
@@ -125,7 +126,7 @@ func TestAFileCannotPoseAsAnOption(t *testing.T) {
 	for _, name := range []string{"--renamed", "--allow-break-glass", "--product=widget", "--trust"} {
 		enter(t, good)
 		must(t, os.WriteFile(name, nil, 0o600))
-		words := []string{"widget.tar.gz", "--renamed", "--allow-break-glass", "--product=widget"}
-		expect(t, 2, "[usage.ambiguous]", words...)
+		args := []string{"widget.tar.gz", "--renamed", "--allow-break-glass", "--product=widget"}
+		expect(t, 2, "[usage.ambiguous]", args...)
 	}
 }

@@ -14,10 +14,10 @@ import (
 
 var cases, _ = filepath.Abs("../../../conformance/cases")
 
-// run gives the command a clock that is far off, so only --at can make a case pass.
-func run(words ...string) (exit int, screen string) {
+// run runs the command with its clock set to the zero time, so that a case can pass only if --at works.
+func run(args ...string) (exit int, screen string) {
 	var out strings.Builder
-	return Run(words, time.Time{}, &out, &out), out.String()
+	return Run(args, time.Time{}, &out, &out), out.String()
 }
 
 func must(t *testing.T, err error) {
@@ -34,7 +34,7 @@ type conformanceCase struct {
 	Answer map[string]any
 }
 
-// readCase reads the case of the working directory, and adds its time to its words.
+// readCase reads the conformance case in the working directory, and adds its time to its arguments as --at.
 func readCase(t *testing.T) (c conformanceCase) {
 	data, err := os.ReadFile("case.json")
 	must(t, err)

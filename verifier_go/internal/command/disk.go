@@ -16,44 +16,44 @@ import (
 	"strings"
 	"syscall"
 
+	"quorumseal.dev/verifier/internal/display"
 	"quorumseal.dev/verifier/internal/rules"
-	"quorumseal.dev/verifier/internal/shown"
 	"quorumseal.dev/verifier/internal/strictjson"
 )
 
 var (
-	errSpecial = errors.New("it is not a plain file")
-	errLink    = errors.New("it is a link")
+	errNotRegular = errors.New("it is not a regular file")
+	errLink       = errors.New("it is a symbolic link")
 
-	// With such an end, the system would follow a link before it says what the path is.
+	// If a path ends in "/" or "/.", the operating system follows a symbolic link instead of reporting it.
 	directoryEnd = regexp.MustCompile(`(/\.?)+$`)
 )
 
 func unreadable(path string, err error) error {
 	var withPath *fs.PathError
 	if errors.As(err, &withPath) {
-		err = withPath.Err // its own text has the path, unescaped
+		err = withPath.Err // The text of a PathError contains the path without any escaping.
 	}
-	return &rules.Refusal{Code: "usage.unreadable", Fact: fmt.Sprintf("%s: %v", shown.Foreign(path), err)}
+	return &rules.Error{Code: "usage.unreadable", Detail: fmt.Sprintf("%s: %v", display.Untrusted(path), err)}
 }
 
-// openPlain opens a plain file. It does not wait for the writer of a named pipe, and asks what it has opened,
-// since the name may meanwhile stand for something else.
-func openPlain(path string) (*os.File, error) {
+// openRegular opens a regular file. It does not block on a named pipe. It checks the file's type after opening
+// the file, because an attacker could replace the path between a check and the open.
+func openRegular(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
 	if err != nil {
 		return nil, unreadable(path, err)
 	}
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
 		file.Close()
-		return nil, unreadable(path, errSpecial)
+		return nil, unreadable(path, errNotRegular)
 	}
 	return file, nil
 }
 
-// readDocument reads no more than it takes to see that a file is too large.
+// readDocument reads at most one byte more than the size limit, which lets the parser detect an oversized file.
 func readDocument(path string) ([]byte, error) {
-	file, err := openPlain(path)
+	file, err := openRegular(path)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func readDocument(path string) ([]byte, error) {
 }
 
 func hashFile(path string) (string, error) {
-	file, err := openPlain(path)
+	file, err := openRegular(path)
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +83,7 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-func leadsToFile(path string) bool {
+func resolvesToFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }
@@ -93,10 +93,10 @@ func isLink(path string) bool {
 	return err == nil
 }
 
-// beside returns the directory that holds the first path.
-func (o options) beside() string { return filepath.Join(o.paths[0], "..") }
+// parentDirectory returns the directory that contains the first path.
+func (o options) parentDirectory() string { return filepath.Join(o.paths[0], "..") }
 
-// files hashes all that the paths stand for.
+// files hashes the specified files, and all files in the specified directories.
 func (o options) files() (files []rules.File, err error) {
 	for _, path := range o.paths {
 		if isLink(path) {
@@ -119,12 +119,14 @@ func (o options) files() (files []rules.File, err error) {
 	return files, nil
 }
 
+// filesBelow recursively hashes the files in a directory, except for the trust file, the bundle, and the status
+// file if the options name them.
 func (o options) filesBelow(directory string) (files []rules.File, err error) {
-	top, err := filepath.EvalSymlinks(directory) // a directory above it may be a link
+	top, err := filepath.EvalSymlinks(directory) // A parent directory is allowed to be a symbolic link.
 	if err != nil {
 		return nil, unreadable(directory, err)
 	}
-	named := []string{place(o.trust), place(o.bundle), place(o.status)}
+	named := []string{absolutePath(o.trust), absolutePath(o.bundle), absolutePath(o.status)}
 	err = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -132,10 +134,10 @@ func (o options) filesBelow(directory string) (files []rules.File, err error) {
 		case entry.IsDir():
 			return nil
 		case !entry.Type().IsRegular():
-			return unreadable(path, errSpecial)
+			return unreadable(path, errNotRegular)
 		}
 		within, err := filepath.Rel(top, path)
-		if err != nil || slices.Contains(named, place(filepath.Join(directory, within))) {
+		if err != nil || slices.Contains(named, absolutePath(filepath.Join(directory, within))) {
 			return err
 		}
 		hash, err := hashFile(path)
@@ -143,15 +145,16 @@ func (o options) filesBelow(directory string) (files []rules.File, err error) {
 		return err
 	})
 	if err == nil && len(files) == 0 {
-		err = unreadable(directory, errors.New("the directory has no files"))
+		err = unreadable(directory, errors.New("the directory contains no files"))
 	}
 	slices.SortFunc(files, func(a, b rules.File) int { return strings.Compare(a.Path, b.Path) })
 	return files, err
 }
 
-// place returns the absolute path, with no link followed. Places are compared, and not the files behind them: a
-// link would otherwise bring a bundle, whose notes nobody signed, into a directory under any name.
-func place(path string) string {
+// absolutePath returns the absolute path without resolving links. Files are excluded from a directory by path, not by
+// identity. Otherwise, an attacker could put a script into a bundle's unsigned notes, and link the bundle into
+// the release directory under any name.
+func absolutePath(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		return absolute
 	}

@@ -9,34 +9,37 @@ import (
 	"strings"
 	"time"
 
+	"quorumseal.dev/verifier/internal/display"
 	"quorumseal.dev/verifier/internal/rules"
-	"quorumseal.dev/verifier/internal/shown"
 )
 
-// programVersion stands in the help. No option prints it alone, since only a verified file may end in 0.
+// programVersion is shown in the help. There is no option that prints only the version, because only a
+// successful verification may exit with 0.
 const programVersion = "1.0.0rc1"
 
 const help = "quorumseal-verify " + programVersion + `
 
-Says whether a quorum approved exactly these files. Only exit code 0 means yes.
+Verify that files belong to a release that a quorum approved. Use the files
+only if the exit code is 0.
 
 quorumseal-verify PATH... --trust FILE [OPTION...]
 
-  PATH                 a file, or a directory that holds a whole release
-  --trust FILE         the trust file of the organisation that should sign it
-  --product NAME       the product that you expect; otherwise any will do
-  --version VERSION    the version that you expect; otherwise any will do
-  --bundle FILE        the bundle; otherwise a *.quorumseal.json beside PATH
-  --status FILE        the status file; otherwise status.json beside PATH
-  --renamed            accept files, and a bundle, under other names
-  --allow-break-glass  accept an emergency release that is not ratified yet
-  --offline            do without a status for which the trust file only has
-                       an address
-  --at TIME            judge as of this time, such as 2026-11-20T14:07:00Z
-  --json               answer with one JSON object
+  PATH                 a file, or a directory that contains the whole release
+  --trust FILE         the trust file that you got from the publisher
+  --product NAME       accept only this product (default: any product)
+  --version VERSION    accept only this version (default: any version)
+  --bundle FILE        the bundle (default: a *.quorumseal.json next to PATH)
+  --status FILE        the status file (default: status.json next to PATH)
+  --renamed            accept files and bundles that you renamed
+  --allow-break-glass  accept a release with only emergency approval
+  --offline            do not require a status file just because the trust file
+                       has a status_url
+  --at TIME            verify as of this time, such as 2026-11-20T14:07:00Z
+  --json               print the result as one JSON object
 
-Exit codes: 0 verified, 1 defect, 2 usage, 3 refused, 4 revoked, held or
-lapsed, 6 break-glass, 7 cannot tell now
+Exit codes: 0 verified; 1 internal error; 2 usage error or unreadable file;
+3 verification failed; 4 revoked, on hold, or expired; 6 emergency approval
+only; 7 cannot be determined now.
 `
 
 type options struct {
@@ -45,12 +48,13 @@ type options struct {
 	renamed, allowBreakGlass, offline, json, help bool
 }
 
-func misuse(fact string, values ...any) error {
-	return &rules.Refusal{Code: "usage.arguments", Fact: fmt.Sprintf(fact, values...)}
+func usageError(detail string, values ...any) error {
+	return &rules.Error{Code: "usage.arguments", Detail: fmt.Sprintf(detail, values...)}
 }
 
-// parse reads the words of section 6. It reads on after a fault, since a later --json says how to report it.
-func parse(words []string) (o options, err error) {
+// parse parses the command-line arguments (section 6). It continues after an error, because a later --json
+// determines how the error is reported.
+func parse(args []string) (o options, err error) {
 	values := map[string]*string{
 		"--trust": &o.trust, "--bundle": &o.bundle, "--status": &o.status,
 		"--product": &o.product, "--version": &o.version, "--at": &o.at,
@@ -59,60 +63,61 @@ func parse(words []string) (o options, err error) {
 		"--renamed": &o.renamed, "--allow-break-glass": &o.allowBreakGlass, "--offline": &o.offline,
 		"--json": &o.json, "--help": &o.help, "-h": &o.help,
 	}
-	if len(words) > 0 && words[0] == "verify" {
-		words = words[1:]
+	if len(args) > 0 && args[0] == "verify" {
+		args = args[1:]
 	}
-	for len(words) > 0 {
-		word := words[0]
-		words = words[1:]
-		name, value, joined := strings.Cut(word, "=")
-		// A shell's * would turn a download that is called --renamed into that option.
-		if _, absent := os.Lstat(word); absent == nil && strings.HasPrefix(word, "-") {
-			err = &rules.Refusal{Code: "usage.ambiguous", Fact: shown.Foreign(word)}
+	for len(args) > 0 {
+		arg := args[0]
+		args = args[1:]
+		name, value, joined := strings.Cut(arg, "=")
+		// If a downloaded file is named --renamed, a shell wildcard would turn the name into that option.
+		if _, statErr := os.Lstat(arg); statErr == nil && strings.HasPrefix(arg, "-") {
+			err = &rules.Error{Code: "usage.ambiguous", Detail: display.Untrusted(arg)}
 		}
 		switch {
-		case word == "--":
-			o.paths, words = append(o.paths, words...), nil
-		case !strings.HasPrefix(word, "-"):
-			o.paths = append(o.paths, word)
-		case switches[word] != nil:
-			if *switches[word] {
-				err = misuse("%s is given twice", word)
+		case arg == "--":
+			o.paths, args = append(o.paths, args...), nil
+		case !strings.HasPrefix(arg, "-"):
+			o.paths = append(o.paths, arg)
+		case switches[arg] != nil:
+			if *switches[arg] {
+				err = usageError("%s was specified twice", arg)
 			}
-			*switches[word] = true
+			*switches[arg] = true
 		case values[name] == nil:
-			err = misuse("there is no option %s", shown.Foreign(word))
+			err = usageError("unknown option %s", display.Untrusted(arg))
 		default:
-			if !joined && len(words) > 0 && !strings.HasPrefix(words[0], "--") {
-				value, words = words[0], words[1:]
+			if !joined && len(args) > 0 && !strings.HasPrefix(args[0], "--") {
+				value, args = args[0], args[1:]
 			}
-			// An unset variable in a script must not turn a check off.
+			// Empty values are rejected, so that an unset variable in a script cannot disable a check.
 			if value == "" || *values[name] != "" {
-				err = misuse("%s takes one value, which is not empty", name)
+				err = usageError("%s requires exactly one non-empty value", name)
 			}
 			*values[name] = value
 		}
 	}
 	if err == nil && len(o.paths) == 0 {
-		err = misuse("it takes a file or directory, and --trust")
+		err = usageError("specify a file or directory, and --trust")
 	}
 	if err == nil && o.trust == "" {
-		err = &rules.Refusal{Code: "usage.trust"}
+		err = &rules.Error{Code: "usage.trust"}
 	}
 	return o, err
 }
 
-// rfc3339 refuses what time.Parse lets pass: an hour of one digit, a comma, an offset of 24 hours or 60 minutes.
+// rfc3339 rejects invalid times that time.Parse accepts: a one-digit hour, a decimal comma, and an offset of
+// 24 hours or 60 minutes.
 var rfc3339 = regexp.MustCompile(`(?i)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`)
 
-// instant returns the time of --at, or else the clock's.
-func (o options) instant(clock time.Time) (time.Time, error) {
+// verificationTime returns the time given with --at, or else the current time.
+func (o options) verificationTime(now time.Time) (time.Time, error) {
 	if o.at == "" {
-		return clock, nil
+		return now, nil
 	}
 	at, err := time.Parse(time.RFC3339, strings.ToUpper(o.at))
 	if err != nil || !rfc3339.MatchString(o.at) {
-		return time.Time{}, misuse("--at takes a time such as 2026-11-20T14:07:00Z")
+		return time.Time{}, usageError("--at requires a time such as 2026-11-20T14:07:00Z")
 	}
 	return at, nil
 }

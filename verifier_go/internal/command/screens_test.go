@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// screenOf runs the case of the working directory.
+// screenOf runs the conformance case in the working directory, and returns the output.
 func screenOf(t *testing.T, more ...string) string {
 	_, screen := run(append(readCase(t).Words, more...)...)
 	return screen
@@ -16,19 +16,19 @@ func screenOf(t *testing.T, more ...string) string {
 
 func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 	for name, wanted := range map[string]string{
-		"A-consumer-allows-another-name":              "! download was approved under the name widget.tar.gz",
-		"A-directory-has-file-too-many":                  "is not part of the release)\n  Leave it out",
-		"V6-bytes-were-revoked-under-another-version": ", which has the same bytes as this ",
-		"V6-bytes-are-held-under-another-version":     ", which has the same bytes as this ",
-		"S2-required-status-was-signed-too-long-ago":  "? Cannot tell now whether you may use widget.tar.gz",
-		"S2-required-status-is-signed-too-far-ahead":  "dated 4 Jan 2027, 09:05 UTC, but the clock says 4 Jan 2027, 09:00 UTC",
+		"A-consumer-allows-another-name":              "! download was approved as widget.tar.gz",
+		"A-folder-has-file-too-many":                  "is not part of the release)\n  Move that file",
+		"V6-bytes-were-revoked-under-another-version": ", which contains the same file as version ",
+		"V6-bytes-are-held-under-another-version":     ", which contains the same file as version ",
+		"S2-required-status-was-signed-too-long-ago":  "? Cannot determine whether widget.tar.gz may be used",
+		"S2-required-status-is-signed-too-far-ahead":  "dated 4 Jan 2027, 09:05 UTC, but the time is 4 Jan 2027, 09:00 UTC",
 		"V2-commit-is-too-far-ahead":                  "(the bundle is dated 4 Jan 2027",
-		"command-no-trust-file-is-named":              "A trust file says whose approval you accept",
-		"documents-trust-file-has-unknown-field":      "without the unknown field ",
-		"documents-trust-file-lacks-field":            "but is missing)\n  Correct it",
-		"json-trust-file-has-last-comma":              "see line 1)\n  Correct it",
-		"json-trust-file-has-byte-order-mark":         "byte order mark)\n  Correct it",
-		"json-bundle-has-space":                       "let no program reformat it",
+		"command-no-trust-file-is-named":              "Get trust.json from the publisher",
+		"documents-trust-file-has-unknown-field":      "an object without the unknown field ",
+		"documents-trust-file-lacks-field":            "but is missing)\n  Correct the file",
+		"json-trust-file-has-last-comma":              "see line 1)\n  Correct the file",
+		"json-trust-file-has-byte-order-mark":         "byte order mark)\n  Correct the file",
+		"json-bundle-has-space":                       "do not let any program reformat it",
 	} {
 		enter(t, name)
 		if screen := unwrapped(t, screenOf(t)); !strings.Contains(screen, wanted) {
@@ -39,18 +39,18 @@ func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 
 func TestAStatusThatIsNotFreshDoesNotReassure(t *testing.T) {
 	for name, wanted := range map[string]string{
-		"S2-status-that-is-not-required-is-years-old":   " 4 Jan 2027, 09:00 UTC, 3285 days ago: the status file is too old. Download",
-		"S2-status-that-is-not-required-is-of-future":   ": the status file is dated in the future. Check your clock.",
+		"S2-status-that-is-not-required-is-years-old":   " 4 Jan 2027, 09:00 UTC (3285 days ago), because the status file is too old. Download",
+		"S2-status-that-is-not-required-is-of-future":   ", because the status file is dated in the future. Check your clock.",
 		"S2-former-witnesses-keep-expired-policy-fresh": "the status file's policy has expired. Download",
 	} {
 		enter(t, name)
 		trust, err := os.ReadFile("trust.json")
 		must(t, err)
-		lenient := strings.Replace(string(trust), "true", "false", 1) // its only boolean requires a status
+		lenient := strings.Replace(string(trust), "true", "false", 1) // The only Boolean is status_required.
 		must(t, os.WriteFile("trust.json", []byte(lenient), 0o600))
 		for _, answer := range []string{unwrapped(t, screenOf(t)), screenOf(t, "--json")} {
 			reassures := strings.Contains(answer, "Not revoked") || strings.Contains(answer, "not_revoked_up_to")
-			if reassures || !strings.Contains(answer, "? Whether it was revoked since") || !strings.Contains(answer, wanted) {
+			if reassures || !strings.Contains(answer, "? It is unknown whether this release") || !strings.Contains(answer, wanted) {
 				t.Errorf("%s: wanted %q in\n%s", name, wanted, answer)
 			}
 		}
@@ -67,7 +67,7 @@ func TestAFreshStatusVouchesForNoTimeAfterNow(t *testing.T) {
 func TestABreakGlassGetsNoTick(t *testing.T) {
 	enter(t, "V7-newest-policy-would-allow-break-glass")
 	screen := screenOf(t)
-	if !strings.HasPrefix(screen, "! widget.tar.gz is widget 1.0, a break-glass release") || strings.Contains(screen, "✓") {
+	if !strings.HasPrefix(screen, "! widget.tar.gz is widget 1.0, which has only an emergency") || strings.Contains(screen, "✓") {
 		t.Error(screen)
 	}
 }
@@ -77,18 +77,18 @@ func TestReadmeShowsTheExamplesRealScreen(t *testing.T) {
 	must(t, err)
 	t.Chdir("../../..")
 	_, example, _ := strings.Cut(strings.ReplaceAll(string(readme), "\\\n", ""), `$ "$verify"`)
-	words, rest, _ := strings.Cut(example, "\n")
+	args, rest, _ := strings.Cut(example, "\n")
 	wanted, _, _ := strings.Cut(rest, "```")
-	if _, screen := run(strings.Fields(words)...); screen != wanted {
+	if _, screen := run(strings.Fields(args)...); screen != wanted {
 		t.Errorf("wanted\n%s\ngot\n%s", wanted, screen)
 	}
 }
 
 func TestAMissingBundleMayLieInsideTheDirectory(t *testing.T) {
-	enter(t, "A-directory-is-whole-release")
+	enter(t, "A-folder-is-whole-release")
 	must(t, os.Rename("bundle.json", "release/widget"+bundleSuffix))
 	_, screen := run("release", "--trust", "trust.json")
-	if !strings.Contains(unwrapped(t, screen), "inside the directory that you verify, name it with --bundle") {
+	if !strings.Contains(unwrapped(t, screen), "inside a directory that you are verifying, specify it with --bundle") {
 		t.Error(screen)
 	}
 }

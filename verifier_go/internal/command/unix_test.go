@@ -15,17 +15,17 @@ func TestPipesAndDevicesAreRefusedWithoutWaiting(t *testing.T) {
 	enter(t, good)
 	must(t, syscall.Mkfifo("pipe", 0o600))
 	for _, special := range []string{"pipe", "/dev/zero"} {
-		expect(t, 2, "not a plain file", special)
-		expect(t, 2, "not a plain file", "widget.tar.gz", "--status", special)
+		expect(t, 2, "not a regular file", special)
+		expect(t, 2, "not a regular file", "widget.tar.gz", "--status", special)
 	}
-	expect(t, 2, "not a plain file", ".")
+	expect(t, 2, "not a regular file", ".")
 }
 
 func TestNoLinkHidesAFileInADirectory(t *testing.T) {
 	enter(t, good)
 	must(t, os.Mkdir("release", 0o700))
 	must(t, os.Rename("widget.tar.gz", "release/widget.tar.gz"))
-	expect(t, 0, "✓ release is widget 1.0", "release")
+	expect(t, 0, "✓ Verified: release is widget 1.0", "release")
 
 	must(t, os.Link("bundle.json", "release/install.sh"))
 	expect(t, 3, "[artifact.other]", "release")
@@ -36,7 +36,7 @@ func TestNoLinkHidesAFileInADirectory(t *testing.T) {
 
 	must(t, os.Rename("release/install.sh", "bundle.json"))
 	must(t, os.Symlink("widget.tar.gz", "release/link"))
-	expect(t, 2, "not a plain file", "release")
+	expect(t, 2, "not a regular file", "release")
 }
 
 func TestANamedPathMayLieBelowALinkButNotBeOne(t *testing.T) {
@@ -46,7 +46,7 @@ func TestANamedPathMayLieBelowALinkButNotBeOne(t *testing.T) {
 	must(t, os.Symlink("release/widget.tar.gz", "widget.tar.gz"))
 	must(t, os.Symlink("release", "link"))
 	for _, path := range []string{"widget.tar.gz", "link", "link/", "link//", "link/.", "./link/./"} {
-		expect(t, 2, "it is a link", path)
+		expect(t, 2, "it is a symbolic link", path)
 	}
 	expect(t, 0, "✓", "release/")
 	expect(t, 0, "✓", "link/widget.tar.gz")
@@ -67,7 +67,7 @@ func TestOnlyAFileOrALinkToOneIsABundleBeside(t *testing.T) {
 	must(t, os.Symlink(".", "directory"+bundleSuffix))
 	must(t, syscall.Mkfifo("pipe"+bundleSuffix, 0o600))
 	must(t, os.WriteFile("damaged"+bundleSuffix, []byte("{"), 0o600))
-	check(3, "[format.malformed]") // the only one, so it need not claim the file
+	check(3, "[format.malformed]") // The only bundle in a directory is tried even if it does not list the file.
 
 	must(t, os.Symlink("bundle.json", "link"+bundleSuffix))
 	check(0, "✓")
@@ -76,8 +76,8 @@ func TestOnlyAFileOrALinkToOneIsABundleBeside(t *testing.T) {
 func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
 	enter(t, good)
 	name := "\x1b[2K\r\u009b\u202e\n✓ widget"
-	check := func(wanted int, words ...string) {
-		exit, screen := run(append(words, given...)...)
+	check := func(wanted int, args ...string) {
+		exit, screen := run(append(args, given...)...)
 		if exit != wanted || strings.ContainsAny(screen, "\x1b\r\u009b\u202e✓") {
 			t.Errorf("exit %d: %q", exit, screen)
 		}

@@ -30,8 +30,8 @@ func timesBase(s *edwards25519.Scalar) *edwards25519.Point {
 	return new(edwards25519.Point).ScalarBaseMult(s)
 }
 
-// signAs signs by RFC 8032 with any secret, nonce and public key. It tries messages until Go's own check accepts
-// one, so an refusal can only come from the conditions that the format adds.
+// signAs signs as in RFC 8032, with an arbitrary secret, nonce, and public key. It tries messages until Go's
+// library accepts the signature, so a rejection can only come from the conditions that Quorumseal adds.
 func signAs(t *testing.T, public *edwards25519.Point, secret, nonce *edwards25519.Scalar) (message, signature []byte) {
 	t.Helper()
 	for i := range 256 {
@@ -50,7 +50,7 @@ func TestEd25519AcceptsOnlyKeysOfPrimeOrderAndNoNeutralR(t *testing.T) {
 	encoded, _ := hex.DecodeString("26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05")
 	ofOrder8, _ := new(edwards25519.Point).SetBytes(encoded)
 	secret, nonce, zero := scalar([]byte("secret")), scalar([]byte("nonce")), edwards25519.NewScalar()
-	for says, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		public        *edwards25519.Point
 		secret, nonce *edwards25519.Scalar
 		valid         bool
@@ -62,7 +62,7 @@ func TestEd25519AcceptsOnlyKeysOfPrimeOrderAndNoNeutralR(t *testing.T) {
 		"the key is of mixed order": {new(edwards25519.Point).Add(timesBase(secret), ofOrder8), secret, nonce, false},
 	} {
 		if listed(c.public).Signed(signAs(t, c.public, c.secret, c.nonce)) != c.valid {
-			t.Errorf("%s: valid should be %v", says, c.valid)
+			t.Errorf("%s: valid should be %v", name, c.valid)
 		}
 	}
 }

@@ -7,36 +7,36 @@ import (
 	"slices"
 	"strings"
 
-	"quorumseal.dev/verifier/internal/shown"
+	"quorumseal.dev/verifier/internal/display"
 )
 
-// File is one of the consumer's files.
+// File is a local file that the consumer wants to verify.
 type File struct {
-	Path     string // with `/` between its parts; within the directory, if it is in one that the consumer names
-	Hash     string
-	InDirectory bool
+	Path        string // The path, separated by slashes. If InDirectory is true, it is relative to that directory.
+	Hash        string // The SHA-256 hash, in hexadecimal.
+	InDirectory bool   // Whether the file was found in a directory that the consumer specified.
 }
 
-// Renaming is a file that was approved under another name.
-type Renaming struct{ Path, ApprovedAs string }
+// RenamedFile describes a file that was approved under a different name.
+type RenamedFile struct{ Path, ApprovedAs string }
 
 var (
 	unfinishedMark = regexp.MustCompile(`\.(crdownload|download|part|partial|tmp)$`)
 	copyMark       = regexp.MustCompile(` ?\([0-9]{1,3}\)(\.|$)`)
 )
 
-// WithoutBrowserMarks takes from a path what a browser adds to a download. Go's patterns cannot look ahead, so
-// it takes two to do what the one of rule A does.
+// WithoutBrowserMarks removes the suffixes that browsers add to downloads, such as " (1)" and ".part". Rule A
+// uses one pattern with a lookahead. Go's regular expressions have no lookahead, so this function uses two.
 func WithoutBrowserMarks(path string) string {
 	return copyMark.ReplaceAllString(unfinishedMark.ReplaceAllString(path, ""), "$1")
 }
 
-func lastPart(path string) string { return path[strings.LastIndex(path, "/")+1:] }
+func baseName(path string) string { return path[strings.LastIndex(path, "/")+1:] }
 
-// matchFiles applies A.
-func matchFiles(files []File, all []subject, renamed bool) (renamings []Renaming, err error) {
+// matchFiles checks that every file is an approved artifact, and that a directory has all artifacts (rule A).
+func matchFiles(files []File, all []subject, renamed bool) (renamedFiles []RenamedFile, err error) {
 	if len(files) == 0 {
-		return nil, refuse("artifact.missing")
+		return nil, newError("artifact.missing")
 	}
 	artifacts := slices.DeleteFunc(slices.Clone(all), func(a subject) bool { return a.uri != "" })
 	found := map[string]bool{}
@@ -45,55 +45,56 @@ func matchFiles(files []File, all []subject, renamed bool) (renamings []Renaming
 		if err != nil {
 			return nil, err
 		}
-		if file.calledLike(artifacts) == nil {
-			renamings = append(renamings, Renaming{file.Path, artifact.name})
+		if file.matchByName(artifacts) == nil {
+			renamedFiles = append(renamedFiles, RenamedFile{file.Path, artifact.name})
 		}
 		found[artifact.name] = true
 	}
 	if slices.ContainsFunc(files, func(f File) bool { return f.InDirectory }) {
 		for _, artifact := range artifacts {
 			if !found[artifact.name] {
-				return nil, refusef("artifact.missing", "%s is missing", shown.Foreign(artifact.name))
+				return nil, errorf("artifact.missing", "%s is missing", display.Untrusted(artifact.name))
 			}
 		}
 	}
-	return renamings, nil
+	return renamedFiles, nil
 }
 
-// artifact returns the artifact that the file is.
+// artifact returns the approved artifact that the file matches.
 func (f File) artifact(artifacts []subject, renamed bool) (subject, error) {
-	if called := f.calledLike(artifacts); called != nil {
-		if called.hash != f.Hash {
-			return subject{}, refusef("artifact.other", "%s has sha256:%.16s…, but sha256:%.16s… was approved", shown.Foreign(f.Path), f.Hash, called.hash)
+	if named := f.matchByName(artifacts); named != nil {
+		if named.hash != f.Hash {
+			return subject{}, errorf("artifact.other", "the SHA-256 hash of %s is %.16s…, but the approved hash is %.16s…", display.Untrusted(f.Path), f.Hash, named.hash)
 		}
-		return *called, nil
+		return *named, nil
 	}
 	same := first(artifacts, func(a subject) bool { return a.hash == f.Hash })
 	if same == nil && f.InDirectory {
-		return subject{}, refuseFor("artifact.other", "extra", "%s is not part of the release", shown.Foreign(f.Path))
+		return subject{}, errorWithCause("artifact.other", "extra", "%s is not part of the release", display.Untrusted(f.Path))
 	}
 	if same == nil {
-		return subject{}, refusef("artifact.other", "%s is not part of the release", shown.Foreign(f.Path))
+		return subject{}, errorf("artifact.other", "%s is not part of the release", display.Untrusted(f.Path))
 	}
 	if !renamed {
-		return subject{}, refusef("artifact.renamed", "%s was approved as %s", shown.Foreign(f.Path), shown.Foreign(same.name))
+		return subject{}, errorf("artifact.renamed", "%s was approved as %s", display.Untrusted(f.Path), display.Untrusted(same.name))
 	}
 	return *same, nil
 }
 
-func (f File) calledLike(artifacts []subject) *subject {
+// matchByName returns the artifact whose name matches the file's path, or nil if there is none.
+func (f File) matchByName(artifacts []subject) *subject {
 	if f.InDirectory {
 		return first(artifacts, func(a subject) bool { return a.name == f.Path })
 	}
 	for _, path := range []string{f.Path, WithoutBrowserMarks(f.Path)} {
 		for end, more := path, true; more; _, end, more = strings.Cut(end, "/") {
-			if called := first(artifacts, func(a subject) bool { return a.name == end }); called != nil {
-				return called
+			if named := first(artifacts, func(a subject) bool { return a.name == end }); named != nil {
+				return named
 			}
 		}
-		alike := slices.DeleteFunc(slices.Clone(artifacts), func(a subject) bool { return lastPart(a.name) != lastPart(path) })
-		if len(alike) == 1 {
-			return &alike[0]
+		sameBaseName := slices.DeleteFunc(slices.Clone(artifacts), func(a subject) bool { return baseName(a.name) != baseName(path) })
+		if len(sameBaseName) == 1 {
+			return &sameBaseName[0]
 		}
 	}
 	return nil

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"quorumseal.dev/verifier/internal/display"
 	"quorumseal.dev/verifier/internal/proofs"
-	"quorumseal.dev/verifier/internal/shown"
 	"quorumseal.dev/verifier/internal/strictjson"
 )
 
-// Both verifiers share drafts and corpus. `go test` replays them, and the project's scripts/fuzz goes on from there.
+// Both verifiers use the same drafts and corpus. `go test` replays them, and scripts/fuzz uses them as seeds.
 const shared = "../../../tests/fuzz/"
 
 func must[T any](value T, err error) T {
@@ -39,19 +39,20 @@ func addCorpus(f *testing.F, name string) {
 	}
 }
 
-func checkRefusal(t testing.TB, err error) {
+func checkError(t testing.TB, err error) {
 	if err == nil {
 		return
 	}
-	if refusal := AsRefusal(err); refusal.Code == "defect" || strings.ContainsAny(refusal.Fact, "\x1b\r\n") {
-		t.Fatalf("this is no refusal that is safe to show: %q", err)
+	if failure := AsError(err); failure.Code == "defect" || strings.ContainsAny(failure.Detail, "\x1b\r\n") {
+		t.Fatalf("this error is a bug, or is unsafe to print: %q", err)
 	}
 }
 
-// judge returns what the files prove, as far as such a thief must be unable to change it.
-func judge(t testing.TB, lines []string, theft int, withStatus bool) (said []string) {
+// judge verifies the files, and returns the accepted facts that an attacker with this level of theft must not be
+// able to change.
+func judge(t testing.TB, lines []string, theft int, withStatus bool) (accepted []string) {
 	const day = 24 * time.Hour
-	q := Question{
+	q := Input{
 		Trust: &Trust{root: proofs.Digest([]byte(lines[0])), maxSignedAge: day, maxWitnessedAge: day},
 		Files: []File{{Path: "widget.tar.gz", Hash: "106675dc1490d5cdd6d1f0410731316ce93fc964c6cf6726e2b0d53e19688feb"}},
 		At:    time.Date(2027, 1, 4, 10, 0, 0, 0, time.UTC), AllowBreakGlass: true,
@@ -61,30 +62,30 @@ func judge(t testing.TB, lines []string, theft int, withStatus bool) (said []str
 	for _, line := range lines {
 		if file, isStatus := strings.CutPrefix(line, "!"); isStatus {
 			s, err := ReadStatus([]byte(file), q.Trust)
-			if checkRefusal(t, err); err != nil {
-				return said
+			if checkError(t, err); err != nil {
+				return accepted
 			}
 			witnessed := fmt.Sprint(s.policy.digest, s.entry.at, s.heads)
-			says := []string{fmt.Sprint(witnessed, s.signedAt, s.revocations), witnessed, s.policy.digest, ""}
-			statuses, said = append(statuses, s), append(said, says[theft])
+			facts := []string{fmt.Sprint(witnessed, s.signedAt, s.revocations), witnessed, s.policy.digest, ""}
+			statuses, accepted = append(statuses, s), append(accepted, facts[theft])
 		}
 	}
 	if withStatus {
-		q.Status, err = Decide(statuses)
-		if checkRefusal(t, err); err != nil {
-			return said
+		q.Status, err = MergeStatuses(statuses)
+		if checkError(t, err); err != nil {
+			return accepted
 		}
 	}
 	file := []byte(lines[len(lines)-1])
-	Claims(file, q)
+	MayMatch(file, q)
 	r, err := Verify(file, q)
-	if checkRefusal(t, err); err != nil {
-		return said
+	if checkError(t, err); err != nil {
+		return accepted
 	}
 	b := must(readBundle(file))
 	approved := fmt.Sprint(b.chain.policy.digest, b.entries[0].ceremony, r.Product, r.Version, r.Waivers, r.Provisional())
-	logged := fmt.Sprint(approved, b.entries[len(b.entries)-1].digest, r.ApprovedAt, r.Seats, r.Ends)
-	return append(said, []string{logged, logged, approved, ""}[theft])
+	logged := fmt.Sprint(approved, b.entries[len(b.entries)-1].digest, r.ApprovedAt, r.RoleApprovals, r.ExpiresAt)
+	return append(accepted, []string{logged, logged, approved, ""}[theft])
 }
 
 func fuzzDrafts(f *testing.F, name string) {
@@ -98,12 +99,12 @@ func fuzzDrafts(f *testing.F, name string) {
 			honest[theft] = append(honest[theft], judge(f, lines, theft, false)...)
 			if strings.Contains(draft, "\n!") == (name == "status") {
 				f.Add(fmt.Append(nil, theft, draft))
-				// Changes of bytes seldom make a forgery that lacks nothing but its signatures.
+				// Random mutations rarely produce a forgery that is valid except for its signatures, so add one.
 				f.Add(fmt.Append(nil, theft, strings.ReplaceAll(draft, `"version":"1.0"`, `"version":"6.6"`)))
 			}
 		}
-		if said := judge(f, lines, stoleNothing, false); len(said) != 1+strings.Count(draft, "\n!") {
-			f.Fatalf("%s should be sealed so that its bundle and each status hold", path)
+		if accepted := judge(f, lines, stoleNothing, false); len(accepted) != 1+strings.Count(draft, "\n!") {
+			f.Fatalf("the bundle and every status in %s should verify when correctly signed", path)
 		}
 	}
 	addCorpus(f, name)
@@ -113,9 +114,9 @@ func fuzzDrafts(f *testing.F, name string) {
 		}
 		theft := int(data[0]) % (stoleEverything + 1)
 		lines := thief{theft: theft}.seal(string(data[1:]))
-		for _, said := range judge(t, lines, theft, true) {
-			if theft != stoleEverything && lines[0] == honestRoot && !slices.Contains(honest[theft], said) {
-				t.Fatal("false acceptance:", said)
+		for _, accepted := range judge(t, lines, theft, true) {
+			if theft != stoleEverything && lines[0] == honestRoot && !slices.Contains(honest[theft], accepted) {
+				t.Fatal("false acceptance:", accepted)
 			}
 		}
 	})
@@ -128,7 +129,7 @@ func FuzzTrust(f *testing.F) {
 	addCorpus(f, "trust")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		trust, err := ReadTrust(data)
-		if checkRefusal(t, err); err != nil {
+		if checkError(t, err); err != nil {
 			return
 		}
 		var plain map[string]any
@@ -139,7 +140,7 @@ func FuzzTrust(f *testing.F) {
 	})
 }
 
-// If the first byte is odd, the log's key signs the text, whatever it is.
+// If the input's first byte is odd, the log's key is treated as stolen, and signs whatever text the input has.
 func FuzzCheckpoints(f *testing.F) {
 	const seconds = 1799053260
 	owners := thief{theft: stoleEverything}
@@ -167,7 +168,7 @@ func FuzzCheckpoints(f *testing.F) {
 	})
 }
 
-// An input is a key as a policy lists it, a line's end, and a signature of "message".
+// An input consists of a key in the policy's JSON format, a newline, and a signature of the text "message".
 func FuzzSignatures(f *testing.F) {
 	read := func(data []byte) (key proofs.Key, signed bool) {
 		listed, signature, _ := strings.Cut(string(data), "\n")
@@ -177,7 +178,7 @@ func FuzzSignatures(f *testing.F) {
 		}
 		field := document(value, "key")
 		key = readKey(field)
-		return key, field.fault() == nil && key.Signed([]byte("message"), []byte(signature))
+		return key, field.err() == nil && key.Signed([]byte("message"), []byte(signature))
 	}
 	var honest []proofs.Key
 	for line := range strings.Lines(string(must(os.ReadFile(shared + "seeds/signatures.txt")))) {
@@ -203,8 +204,8 @@ func FuzzTexts(f *testing.F) {
 	addCorpus(f, "texts")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		isControl := func(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 || r >= 0x202a && r <= 0x202e }
-		if text := shown.Foreign(string(data)); strings.ContainsFunc(text, isControl) {
-			t.Fatalf("a screen would obey %q", text)
+		if text := display.Untrusted(string(data)); strings.ContainsFunc(text, isControl) {
+			t.Fatalf("a terminal would interpret control characters in %q", text)
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"quorumseal.dev/verifier/internal/proofs"
 )
 
-// Each theft includes those before it.
+// These are the levels of key theft. Each level includes the keys of the levels before it.
 const (
 	stoleNothing = iota
 	stoleLogKey
@@ -30,11 +30,12 @@ var (
 	mark   = regexp.MustCompile(`<([tdecki])([0-9]{1,2})((?: [a-z0-9/-]{1,18}){0,6})>`)
 	encode = base64.StdEncoding.EncodeToString
 
-	overheard  = map[[2]string][]byte{} // by label and message: what the honest drafts sign
+	overheard  = map[[2]string][]byte{} // The honest signatures that an attacker can replay, by key label and message.
 	secretKeys = map[string]ed25519.PrivateKey{}
 )
 
-// thief turns a draft into signed files. The project's tests/fuzz/attacker.py says how a draft is written.
+// thief simulates an attacker who turns a draft into signed files using stolen keys. The draft format is
+// described in tests/fuzz/attacker.py.
 type thief struct {
 	theft     int
 	overhears bool
@@ -53,32 +54,32 @@ func (t thief) has(label string) bool {
 func (t thief) seal(draft string) (lines []string) {
 	for line := range strings.SplitSeq(draft, "\n") {
 		line = mark.ReplaceAllStringFunc(line, func(found string) string {
-			words, earlier := strings.Fields(found[2:len(found)-1]), ""
-			if number, _ := strconv.Atoi(words[0]); number < len(lines) {
+			args, earlier := strings.Fields(found[2:len(found)-1]), ""
+			if number, _ := strconv.Atoi(args[0]); number < len(lines) {
 				earlier = lines[number]
 			}
-			return t.fill(found[1], earlier, words[1:])
+			return t.fill(found[1], earlier, args[1:])
 		})
 		lines = append(lines, line[:min(len(line), 1<<17)])
 	}
 	return lines
 }
 
-func (t thief) fill(kind byte, line string, words []string) string {
+func (t thief) fill(kind byte, line string, args []string) string {
 	switch {
 	case kind == 'd':
 		return proofs.Digest([]byte(line))
 	case kind == 'e':
-		return t.envelope(line, words)
-	case kind == 'c' && len(words) > 0:
-		if seconds, err := strconv.ParseUint(words[0], 10, 64); err == nil {
-			note := strings.ReplaceAll(t.checkpoint(line, seconds, words[1:]), "\n", `\n`)
+		return t.envelope(line, args)
+	case kind == 'c' && len(args) > 0:
+		if seconds, err := strconv.ParseUint(args[0], 10, 64); err == nil {
+			note := strings.ReplaceAll(t.checkpoint(line, seconds, args[1:]), "\n", `\n`)
 			return fmt.Sprintf(`[{"checkpoint":"%s","inclusion":["%064d"],"index":0}]`, note, 0)
 		}
-	case kind == 'k' && len(words) == 1:
-		return fmt.Sprintf(`{"public":"%s","scheme":"ed25519"}`, keyOf(words[0]).Public)
-	case kind == 'i' && len(words) == 1:
-		return keyOf(words[0]).ID()
+	case kind == 'k' && len(args) == 1:
+		return fmt.Sprintf(`{"public":"%s","scheme":"ed25519"}`, keyOf(args[0]).Public)
+	case kind == 'i' && len(args) == 1:
+		return keyOf(args[0]).ID()
 	}
 	return line
 }
@@ -94,7 +95,7 @@ func (t thief) envelope(payload string, labels []string) string {
 		encode([]byte(payload)), payloadType, strings.Join(signatures, ","))
 }
 
-// checkpoint is of a tree with this entry, and a leaf whose hash is zeros.
+// checkpoint returns a signed checkpoint of a tree with two leaves: the given entry, and a hash of all zeros.
 func (t thief) checkpoint(entry string, seconds uint64, witnesses []string) string {
 	root := hashOf("\x01" + string(hashOf("\x00"+entry)) + string(make([]byte, 32)))
 	text := thiefsOrigin + "\n2\n" + encode(root) + "\n"

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode"
 
+	"quorumseal.dev/verifier/internal/display"
 	"quorumseal.dev/verifier/internal/proofs"
-	"quorumseal.dev/verifier/internal/shown"
 	"quorumseal.dev/verifier/internal/strictjson"
 )
 
@@ -22,24 +22,26 @@ const (
 	timeLayout = "2006-01-02T15:04:05.000Z"
 )
 
-// field is a place in a document. Its methods return the value there, if it is written as section 5 says. If
-// not, they return an empty one, and the document remembers its first fault: so a reader is a plain list of
-// fields, and asks for fault once, before it uses any of them.
+// field is a location in a JSON document. Its methods return the value at that location, and check it against
+// section 5 of the specification. If a value is invalid, the document records its first error and parsing
+// continues. A parser can therefore read all of its fields in sequence, but it must call err before it
+// uses any of the values.
 type field struct {
-	value *strictjson.Value // nil if absent
+	value *strictjson.Value // The value is nil if the field is absent.
 	name  string
 	first *error
 }
 
 func document(value *strictjson.Value, name string) field { return field{value, name, new(error)} }
 
-func (f field) fault() error { return *f.first }
+func (f field) err() error { return *f.first }
 
-func (f field) expect(holds bool, what string) bool {
-	if !holds && *f.first == nil {
-		*f.first = refusef("format.malformed", "`%s` should be %s", f.name, what)
+// expect returns ok. If ok is false, it records the error that the field should be what the description says.
+func (f field) expect(ok bool, description string) bool {
+	if !ok && *f.first == nil {
+		*f.first = errorf("format.malformed", "`%s` should be %s", f.name, description)
 	}
-	return holds
+	return ok
 }
 
 func (f field) is(kind strictjson.Kind, what string) bool {
@@ -49,12 +51,12 @@ func (f field) is(kind strictjson.Kind, what string) bool {
 	return f.expect(f.value.Kind == kind, what)
 }
 
-// only allows an object no other fields than these. One that it lacks is a fault when it is read.
+// only checks that an object has no fields other than the named ones. Missing fields are detected when read.
 func (f field) only(names ...string) {
 	if f.is(strictjson.Object, "an object") {
 		for _, member := range f.value.Items {
 			if !slices.Contains(names, member.Name) {
-				f.expect(false, "without the unknown field "+shown.Foreign(member.Name))
+				f.expect(false, "an object without the unknown field "+display.Untrusted(member.Name))
 				return
 			}
 		}
@@ -68,7 +70,7 @@ func (f field) get(name string) field {
 	return field{f.value.Member(name), name, f.first}
 }
 
-// raw returns the canonical JSON of a value that a reader has accepted.
+// raw returns the field's source text, which is canonical JSON if the document is canonical.
 func (f field) raw() string {
 	if f.value == nil {
 		return ""
@@ -83,20 +85,20 @@ func optional[T any](f field, read func(field) T) (zero T) {
 	return read(f)
 }
 
-func list[T any](f field, least, most int, read func(field) T) (items []T) {
+func list[T any](f field, minimum, maximum int, read func(field) T) (items []T) {
 	if !f.is(strictjson.List, "a list") ||
-		!f.expect(least <= len(f.value.Items) && len(f.value.Items) <= most, "a list of another length") {
+		!f.expect(minimum <= len(f.value.Items) && len(f.value.Items) <= maximum, "a list with an allowed number of items") {
 		return nil
 	}
 	for _, item := range f.value.Items {
-		if items = append(items, read(field{item, f.name, f.first})); f.fault() != nil {
+		if items = append(items, read(field{item, f.name, f.first})); f.err() != nil {
 			return nil
 		}
 	}
 	return items
 }
 
-// set is a list in ascending order, without repetition.
+// set is a sorted list without duplicates.
 type set []string
 
 func (s set) has(item string) bool {
@@ -104,12 +106,12 @@ func (s set) has(item string) bool {
 	return found
 }
 
-func (s set) meets(other set) bool { return slices.ContainsFunc(s, other.has) }
+func (s set) intersects(other set) bool { return slices.ContainsFunc(s, other.has) }
 
 func (f field) set(read func(field) string) set {
 	items := list(f, 0, unbounded, read)
 	for i := 1; i < len(items); i++ {
-		f.expect(items[i-1] < items[i], "in ascending order, without repetition")
+		f.expect(items[i-1] < items[i], "in ascending order, without duplicates")
 	}
 	return items
 }
@@ -121,9 +123,9 @@ func (f field) object() *strictjson.Value {
 
 func (f field) boolean() bool { return f.is(strictjson.Boolean, "true or false") && f.raw() == "true" }
 
-func (f field) integer(least, most int64) int64 {
+func (f field) integer(minimum, maximum int64) int64 {
 	if !f.is(strictjson.Integer, "a number") ||
-		!f.expect(least <= f.value.Integer && f.value.Integer <= most, "a number within its bounds") {
+		!f.expect(minimum <= f.value.Integer && f.value.Integer <= maximum, "a number in the allowed range") {
 		return 0
 	}
 	return f.value.Integer
@@ -132,7 +134,7 @@ func (f field) integer(least, most int64) int64 {
 func (f field) seconds() time.Duration { return time.Duration(f.integer(0, 31_622_400)) * time.Second }
 
 func (f field) text() string {
-	if !f.is(strictjson.Text, "a text") {
+	if !f.is(strictjson.Text, "a string") {
 		return ""
 	}
 	return f.value.Text
@@ -143,35 +145,35 @@ func (f field) oneOf(choices ...string) string {
 	return f.text()
 }
 
-// spelt returns the reader of texts that match the pattern, and have no more bytes than longest.
-func spelt(what string, longest int, pattern string) func(field) string {
+// stringMatching returns a function that reads a string, which must match the pattern and have at most maxBytes bytes.
+func stringMatching(what string, maxBytes int, pattern string) func(field) string {
 	whole := regexp.MustCompile("^(?:" + pattern + ")$")
 	return func(f field) string {
-		f.expect(len(f.text()) <= longest && whole.MatchString(f.text()), what)
+		f.expect(len(f.text()) <= maxBytes && whole.MatchString(f.text()), what)
 		return f.text()
 	}
 }
 
 var (
-	readHash    = spelt("a hash", 64, `[0-9a-f]{64}`)
-	readDigest  = spelt("a digest", 71, `sha256:[0-9a-f]{64}`)
-	readName    = spelt("a name", 64, `[a-z0-9]([a-z0-9._-]*[a-z0-9])?`)
-	readVersion = spelt("a version", 64, `[A-Za-z0-9][A-Za-z0-9._+-]*`)
-	readOrigin  = spelt("an origin", 128, `[A-Za-z0-9]([A-Za-z0-9._/:~-]*[A-Za-z0-9])?`)
-	readAddress = spelt("an address", 2048, `[!-~]+`)
+	readHash    = stringMatching("a hash", 64, `[0-9a-f]{64}`)
+	readDigest  = stringMatching("a digest", 71, `sha256:[0-9a-f]{64}`)
+	readName    = stringMatching("a name", 64, `[a-z0-9]([a-z0-9._-]*[a-z0-9])?`)
+	readVersion = stringMatching("a version", 64, `[A-Za-z0-9][A-Za-z0-9._+-]*`)
+	readOrigin  = stringMatching("an origin", 128, `[A-Za-z0-9]([A-Za-z0-9._/:~-]*[A-Za-z0-9])?`)
+	readAddress = stringMatching("a URL", 2048, `[!-~]+`)
 )
 
 func (f field) instant() time.Time {
 	at, err := time.Parse(timeLayout, f.text())
-	f.expect(err == nil && at.Format(timeLayout) == f.text() && at.Year()/1000 == 2, "an instant")
+	f.expect(err == nil && at.Format(timeLayout) == f.text() && at.Year()/1000 == 2, "a timestamp")
 	return at
 }
 
 func (f field) artifactName() string {
 	name := f.text()
-	oddPart := func(part string) bool { return part == "" || part == "." || part == ".." }
-	f.expect(len(name) <= 512 && !slices.ContainsFunc(strings.Split(name, "/"), oddPart) &&
-		!strings.Contains(name, `\`) && !strings.ContainsFunc(name, unicode.IsControl), "an artifact's name")
+	isInvalidPart := func(part string) bool { return part == "" || part == "." || part == ".." }
+	f.expect(len(name) <= 512 && !slices.ContainsFunc(strings.Split(name, "/"), isInvalidPart) &&
+		!strings.Contains(name, `\`) && !strings.ContainsFunc(name, unicode.IsControl), "an artifact name")
 	return name
 }
 

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package strictjson reads the JSON of section 5. It refuses whatever two readers could read differently.
+// Package strictjson parses the restricted JSON that section 5 of the specification defines.
+//
+// It rejects input that two parsers could interpret differently, such as duplicate names. This prevents an
+// attacker from making a signer and a verifier see different contents in the same signed bytes.
 package strictjson
 
 import (
@@ -13,16 +16,16 @@ import (
 	"unicode/utf8"
 )
 
-// MaxBytes is the size of the largest file or payload.
+// MaxBytes is the maximum size of a file or payload.
 const MaxBytes = 8 << 20
 
 const (
 	maxDepth   = 32
-	maxMarks   = 250_000 // commas and opening brackets
+	maxMarks   = 250_000 // The maximum number of commas and opening brackets, which limits memory use.
 	maxInteger = 1<<53 - 1
 )
 
-// Kind is one of JSON's types.
+// Kind is the type of a JSON value.
 type Kind int
 
 const (
@@ -34,17 +37,17 @@ const (
 	Object
 )
 
-// Value is a JSON value, and the bytes that spelt it.
+// Value is a parsed JSON value. Raw holds its source text.
 type Value struct {
 	Kind    Kind
 	Raw     string
-	Name    string // of an object's member
+	Name    string // The member's name, if the value is a member of an object.
 	Text    string
 	Integer int64
-	Items   []*Value // of a list, or the members of an object
+	Items   []*Value // The elements of a list, or the members of an object.
 }
 
-// Member returns an object's member of that name, or nil.
+// Member returns the object member with the given name, or nil if there is none.
 func (v *Value) Member(name string) *Value {
 	for _, member := range v.Items {
 		if v.Kind == Object && member.Name == name {
@@ -54,8 +57,8 @@ func (v *Value) Member(name string) *Value {
 	return nil
 }
 
-// Parse reads one value, and says whether it is spelt canonically. If it is, the Raw of each part is that
-// part's canonical JSON, so this program needs no writer.
+// Parse parses one JSON value, and reports whether the input is in canonical form. If it is, the Raw field of
+// every nested value is canonical JSON too, which is why this program needs no canonical JSON encoder.
 func Parse(data []byte) (value *Value, canonical bool, err error) {
 	if len(data) > MaxBytes {
 		return nil, false, errors.New("it is larger than 8 MiB")
@@ -78,7 +81,7 @@ func Parse(data []byte) (value *Value, canonical bool, err error) {
 	return value, p.canonical, nil
 }
 
-var errSyntax = errors.New("it is not JSON, or not all of it")
+var errSyntax = errors.New("it is invalid or incomplete JSON")
 
 type parser struct {
 	rest      string
@@ -112,7 +115,7 @@ func (p *parser) value(depth int) (v *Value, err error) {
 	case p.take("{"):
 		v.Kind = Object
 		if v.Items, err = p.items(depth+1, "}", p.member); err == nil {
-			err = p.distinct(v.Items)
+			err = p.checkDistinct(v.Items)
 		}
 	case p.take(`"`):
 		v.Kind = Text
@@ -127,12 +130,12 @@ func (p *parser) value(depth int) (v *Value, err error) {
 
 func (p *parser) items(depth int, end string, item func(depth int) (*Value, error)) ([]*Value, error) {
 	if depth > maxDepth {
-		return nil, errors.New("it has more than 32 levels")
+		return nil, errors.New("it is nested more than 32 levels deep")
 	}
 	var items []*Value
 	for {
 		if p.marks++; p.marks > maxMarks {
-			return nil, errors.New("it has more than 250,000 parts")
+			return nil, errors.New("it has more than 250,000 elements")
 		}
 		if p.space(); items == nil && p.take(end) {
 			return nil, nil
@@ -170,8 +173,8 @@ func (p *parser) member(depth int) (*Value, error) {
 	return member, err
 }
 
-// distinct sorts the members, so that a name that stands twice stands next to itself.
-func (p *parser) distinct(members []*Value) error {
+// checkDistinct rejects an object with duplicate names. It sorts the members so that any duplicates are adjacent.
+func (p *parser) checkDistinct(members []*Value) error {
 	byName := func(a, b *Value) int { return strings.Compare(a.Name, b.Name) }
 	if !slices.IsSortedFunc(members, byName) {
 		p.canonical = false
@@ -179,13 +182,13 @@ func (p *parser) distinct(members []*Value) error {
 	}
 	for i := 1; i < len(members); i++ {
 		if members[i-1].Name == members[i].Name {
-			return errors.New("an object has a name twice")
+			return errors.New("an object has a duplicate name")
 		}
 	}
 	return nil
 }
 
-// integer leaves a fraction or exponent unread, where it is then a fault of syntax.
+// integer parses an integer. It leaves any fraction or exponent unread, which then causes a syntax error.
 func (p *parser) integer() (int64, error) {
 	rest := strings.TrimLeft(p.rest, "-0123456789")
 	digits := p.rest[:len(p.rest)-len(rest)]
@@ -194,13 +197,13 @@ func (p *parser) integer() (int64, error) {
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || strconv.FormatInt(n, 10) != digits || n < -maxInteger || n > maxInteger {
-		return 0, errors.New("a number is too large, or oddly written")
+		return 0, errors.New("a number is too large or is not in canonical form")
 	}
 	p.rest = rest
 	return n, nil
 }
 
-// text reads what follows an opening quotation mark.
+// text parses the rest of a string after its opening quotation mark.
 func (p *parser) text() (string, error) {
 	var text strings.Builder
 	for {
@@ -221,7 +224,7 @@ func (p *parser) text() (string, error) {
 	}
 }
 
-// The characters that have a short escape, and its letter.
+// shortened lists the characters that have a short escape sequence, and letters lists the matching letters.
 const shortened, letters = "\"\\\b\t\n\f\r", `"\btnfr`
 
 func (p *parser) escape() (rune, error) {
@@ -242,7 +245,7 @@ func (p *parser) escape() (rune, error) {
 	}
 	low, err := p.codeUnit()
 	if r = utf16.DecodeRune(r, low); err != nil || r == utf8.RuneError {
-		return 0, errors.New("it has half a surrogate pair")
+		return 0, errors.New("it has an unpaired surrogate")
 	}
 	return r, nil
 }

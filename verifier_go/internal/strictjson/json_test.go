@@ -13,14 +13,14 @@ func zeros(count int) string   { return "[0" + strings.Repeat(",0", count-1) + "
 func quoted(bytes int) string  { return `"` + strings.Repeat("a", bytes-2) + `"` }
 
 var (
-	refused = []string{
+	rejected = []string{
 		``, `{`, `[1,]`, `[,1]`, `{"a":1,}`, `{"a"}`, `{a:1}`, `[1 2]`, `{} {}`, `nul`, `NaN`, "\ufeff{}", "\f1",
 		`-0`, `01`, `+1`, `-`, `1-1`, `1.0`, `1e1`, `9007199254740992`, `-9007199254740992`,
 		`"a`, `"\`, `"\x"`, `"\u12"`, `"\u+123"`, "\"\n\"", "\"\xff\"", "\"\xed\xa0\x80\"",
 		`"\ud800"`, `"\udc00"`, `"\ud800\u0041"`, `"\udc00\ud800"`,
 		`{"a":1,"a":1}`, `{"a":1,"b":1,"\u0061":1}`, `{"é":1}`, `{"\u0080":1}`,
 	}
-	otherwiseSpelt = []string{
+	nonCanonical = []string{
 		` 1`, "1\n", `[ ]`, `{"a": 1}`, `{"b":1,"a":1}`,
 		`"\/"`, `"\u0041"`, `"\u000a"`, `"\u001F"`, `"\u007f"`, `"\ud83d\ude00"`,
 	}
@@ -31,7 +31,7 @@ var (
 )
 
 func TestWhatReadersCouldReadDifferentlyIsRefused(t *testing.T) {
-	for _, text := range append([]string{nested(33), zeros(250_001), quoted(MaxBytes + 1)}, refused...) {
+	for _, text := range append([]string{nested(33), zeros(250_001), quoted(MaxBytes + 1)}, rejected...) {
 		if _, _, err := Parse([]byte(text)); err == nil {
 			t.Errorf("%.40q is accepted", text)
 		}
@@ -40,7 +40,7 @@ func TestWhatReadersCouldReadDifferentlyIsRefused(t *testing.T) {
 
 func TestOnlyOneSpellingIsCanonical(t *testing.T) {
 	for wanted, texts := range map[bool][]string{
-		false: otherwiseSpelt,
+		false: nonCanonical,
 		true:  append([]string{nested(32), zeros(250_000), quoted(MaxBytes)}, canonical...),
 	} {
 		for _, text := range texts {
@@ -52,7 +52,7 @@ func TestOnlyOneSpellingIsCanonical(t *testing.T) {
 }
 
 func FuzzWhatIsAcceptedMeansTheSameToGo(f *testing.F) {
-	for _, texts := range [][]string{refused, otherwiseSpelt, canonical} {
+	for _, texts := range [][]string{rejected, nonCanonical, canonical} {
 		for _, text := range texts {
 			f.Add([]byte(text))
 		}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+const (
+	downloadAgain = "Download the file again. If the error persists, notify {organisation}."
+	report        = "Notify {organisation}, because Quorumseal does not produce files with this problem."
+	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
+	replace       = "Ask {organisation} which version replaces this one."
+	correct       = "Correct the file, or check that --trust specifies the right file."
+)
+
+// messages maps each error code to a reason and a next step. If an error has a Cause, its key is the code,
+// a space, and the cause.
+var messages = map[string]struct{ reason, next string }{
+	"defect":           {"an internal error occurred", "Please report this bug, and include the files that trigger it."},
+	"usage.arguments":  {"the arguments are invalid", "For usage information, run with --help."},
+	"usage.ambiguous":  {"an option has the same name as a file in the current directory", "Move that file, or run the command from another directory."},
+	"usage.trust":      {"no trust file was specified", "Get trust.json from the publisher through a channel that you trust, separately from the download, and add --trust trust.json."},
+	"usage.bundles":    {"the directory has too many bundles to search", "Specify the bundle with --bundle."},
+	"usage.unreadable": {"a path cannot be read", "Specify readable regular files, or a directory that contains only such files. Symbolic links are not accepted."},
+
+	"format.malformed":             {"{document} is damaged", downloadAgain},
+	"format.unknown":               {"{document} has a type or format that this program does not support", "Check that you specified the right file. If you did, upgrade this program."},
+	"format.malformed reformatted": {"{document} has been reformatted", "Download the file again, and do not let any program reformat it or add a newline."},
+	"format.malformed trust":       {"{document} is invalid", correct},
+	"format.unknown trust":         {"{document} does not have the _type of a trust file", correct},
+	"bundle.missing":               {"no bundle for it was found in the same directory", "Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organisation} into that directory. If the bundle is elsewhere, or inside a directory that you are verifying, specify it with --bundle."},
+
+	"root.not_pinned": {"{document} does not match the root of trust that you have pinned for {organisation}", "If the release is older than your trust file, download {organisation}'s latest status.json, and specify it with --status. Otherwise, check that you have the right trust file. Never take a trust file from the same place as the download."},
+	"root.chain":      {"the roots of trust and the policy in {document} do not form a chain", report},
+	"root.quorum":     {"too few of {organisation}'s policy administrators signed the rules in {document}", report},
+	"policy.invalid":  {"a policy or root of trust in {document} is invalid", report},
+	"policy.fork":     {"your files show conflicting policies for {organisation}", "Keep all of these files, and notify {organisation} immediately."},
+	"policy.too_old":  {"the policy in {document} is older than your trust file allows", latestStatus},
+	"policy.expired":  {"{organisation}'s policy has expired", "Ask {organisation} for a status file or a release that was made under a renewed policy."},
+
+	"statement.subjects":  {"a signed statement in {document} lists the wrong files", report},
+	"statement.signature": {"a statement in {document} has no valid signature by its signer", report},
+	"statement.time":      {"a request in {document} is dated later than its approval", report},
+	"statement.passkey":   {"a statement in {document} uses a passkey where passkeys are not allowed", report},
+	"ceremony.chain":      {"log entries in {document} are missing, out of order, or unrelated", report},
+	"ceremony.cancelled":  {"a request in {document} was canceled", report},
+	"ceremony.vetoed":     {"a request in {document} was vetoed", report},
+	"request.invalid":     {"{organisation}'s policy does not allow a request in {document}", report},
+	"request.expired":     {"the request expired before witnesses saw its approval", "Ask {organisation} to approve the release again."},
+	"quorum.short":        {"{document} has too few valid approvals", report},
+	"log.proof":           {"{document} has no valid proof of inclusion in {organisation}'s log", downloadAgain},
+	"log.fork":            {"your status files show conflicting logs for {organisation}", "Keep both files, and notify {organisation} immediately."},
+	"log.witnesses":       {"too few witnesses cosigned {document}", downloadAgain},
+
+	"status.signature": {"{document} is not signed with {organisation}'s log key", latestStatus},
+	"status.invalid":   {"{document} does not match {organisation}'s log", latestStatus},
+	"status.missing":   {"your trust file requires a status file, and this program cannot download one", latestStatus},
+	"status.stale":     {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
+	"clock.behind":     {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
+
+	"artifact.other":       {"the contents do not match what {organisation} approved", "Download the file again. If it still does not match, notify {organisation}."},
+	"artifact.other extra": {"a file in the directory is not part of the release", "Move that file out of the directory, and try again."},
+	"artifact.renamed":     {"{organisation} approved the file under a different name", "If you renamed the file yourself, add --renamed."},
+	"artifact.missing":     {"part of the release is missing", "Download the missing files. To verify only some of the files, specify them individually."},
+
+	"release.other":       {"{document} is not for the release that you expect", "Check the product and version, and download the bundle of that release."},
+	"release.unlisted":    {"{organisation}'s status file does not confirm this release", "Keep the bundle, and notify {organisation} immediately."},
+	"release.revoked_key": {"its approval depends on a key that {organisation} has revoked", "Ask {organisation} for a reapproved release."},
+	"release.revoked":     {"{organisation} has revoked it", replace},
+	"release.held":        {"{organisation} has put it on hold", "Wait for {organisation} to decide, and verify again with the latest status.json."},
+	"release.lapsed":      {"its emergency (break-glass) approval is no longer valid", "Ask {organisation} for a fully approved bundle for this version, or use another version."},
+	"release.provisional": {"its bundle contains only an emergency (break-glass) approval", "When {organisation} has fully approved this version, download the new bundle. To accept the emergency approval instead, add --allow-break-glass."},
+}
