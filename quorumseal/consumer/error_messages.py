@@ -64,13 +64,13 @@ EXPLANATIONS: Final = (
 
     ("status.missing", "your trust file requires a status file, but none was loaded", _LATEST_STATUS),
     ("status.stale", "{organisation}'s status file, dated {dated}, is too old",
-     _LATEST_STATUS + " According to your clock, or --at, the time is {now}."),
+     _LATEST_STATUS + " Also check your clock, or --at. The time used was {now}."),
     ("status.signature", "{document} is not signed with {organisation}'s log key", _DOWNLOAD_AGAIN),
     ("status.invalid", "{document} does not match the log entry that witnesses cosigned", _DOWNLOAD_AGAIN),
     ("status.forgets", "the newer of {document} and {kept} omits the other's revocation of {release}",
      "Keep both files, and notify {organisation}. If they confirm the revocation is forged, delete {kept}."),
     ("clock.behind", "a file from {organisation} is dated {dated}, which is in the future",
-     "Check your clock, or the value of --at. The time used for this check was {now}."),
+     "Check your clock, or the value of --at. The time used was {now}."),
 
     ("bundle.missing", "no bundle for it was found in the same directory",
      ("Download the bundle (PRODUCT@VERSION.quorumseal.json) from {organisation} into that directory. If the "

@@ -36,7 +36,7 @@ ADDRESSES: Final = (
     "gcpkms:projects/acme/locations/global/keyRings/acme/cryptoKeys/release/cryptoKeyVersions/1",
     "azurekms://acme.vault.azure.net/keys/release/1",
 )
-CASES: Final = {"right": "signs", "other": "answers with another key", "none": "does not let this machine"}
+CASES: Final = {"right": "signs", "other": "does not match", "none": "denied permission"}
 _GOOGLE: Final = "cloudkms.googleapis.com"
 _SECRET: Final = "secret-that-the-service-repeats"  # noqa: S105 - of a double
 _CHALLENGE: Final = (

@@ -37,7 +37,7 @@ def start(
         ("trust", 2, "Usage: quorumseal trust COMMAND"),
         ("trust updte", 2, 'Did you mean "quorumseal trust update"?'),
         ("\x1b[2J", 2, r"Unknown command: $'\x1b[2J'"),
-        ("verify --help", 0, "7 cannot tell now"),
+        ("verify --help", 0, "7 cannot be determined now"),
         ("verify x", 2, "add --trust"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
         ("release-key create --product a --product b", 2, "No trust file was specified"),
@@ -146,7 +146,7 @@ def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
 
 def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
     with start(ConsumerDir(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
-        assert process.communicate()[0].startswith(rb"\u2713 widget.tar.gz is widget 1.0")
+        assert process.communicate()[0].startswith(rb"\u2713 Verified: widget.tar.gz is widget 1.0")
 
 
 @pytest.mark.slow

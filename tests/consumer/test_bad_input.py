@@ -42,7 +42,7 @@ def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) ->
     for damage, code in DAMAGE.values():
         downloads.put(name, damage(good))
         check_refused(downloads.verify(LINE), 3, code, name)
-    fault = "has a mistake" if name == "trust.json" else "is damaged"
+    fault = "is invalid" if name == "trust.json" else "is damaged"
     os.truncate(downloads.directory / name, 1 << 40)
     check_refused(downloads.verify(LINE), 3, MALFORMED, f"{name} {fault} (it has more than 8,388,608 bytes)")
 
@@ -68,7 +68,7 @@ def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, c
         "--at",
         f"{year}-01-01T00:00:00Z",
     )
-    check_refused(ran, 7, code, f"says 1 Jan {int(year)}")
+    check_refused(ran, 7, code, f"time used was 1 Jan {int(year)}")
 
 
 @pytest.mark.parametrize(

@@ -125,7 +125,7 @@ def test_no_revocation_of_either_file_is_lost(downloads: ConsumerDir, changes_po
     newer = acme.status()
     downloads.put("trust.status.json", revoking)
     assert update(downloads, newer) == (3, "status.forgets")
-    assert "invented it, delete trust.status.json" in downloads.run("trust update --status offered.json").text
+    assert "is forged, delete trust.status.json" in downloads.run("trust update --status offered.json").text
     downloads.put("trust.status.json", newer)
     assert update(downloads, revoking) == (3, "policy.too_old" if changes_policy else "status.forgets")
 

@@ -52,7 +52,7 @@ def test_a_pipe_in_place_of_the_status_beside_makes_nobody_wait(downloads: Consu
 def test_a_status_that_is_not_required_may_be_old_but_then_leaves_a_question(downloads: ConsumerDir) -> None:
     downloads.put("status.json", downloads.acme.status())
     downloads.acme.now += 8 * DAY
-    assert "? Whether it was revoked since 4 Jan 2027, 09:01 UTC (8 days ago)" in downloads.verify().text
+    assert "was revoked after 4 Jan 2027, 09:01 UTC (8 days ago)" in downloads.verify().text
     downloads.trust(status_required=True)
     assert downloads.answer() == STALE
 
@@ -103,7 +103,7 @@ def test_a_status_beside_from_another_log_than_the_kept_one_is_not_passed_over(
     downloads.put("trust.status.json", downloads.acme.status())
     downloads.put("status.json", other.status())
     assert downloads.answer() == (3, "log.fork")
-    assert "two histories of acme's log" in downloads.verify().text
+    assert "conflicting logs for acme" in downloads.verify().text
 
 
 def test_revocations_are_never_known_into_the_future(downloads: ConsumerDir) -> None:
@@ -114,4 +114,4 @@ def test_revocations_are_never_known_into_the_future(downloads: ConsumerDir) -> 
     assert datetime.fromisoformat(known_until) == downloads.acme.now
     downloads.acme.now -= HOUR
     assert downloads.verify("widget.tar.gz --json").json["revocations_known_until"] is None
-    assert "? Whether it was revoked since:" in downloads.verify().out
+    assert "? It is unknown whether this release has been revoked." in downloads.verify().out

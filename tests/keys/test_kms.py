@@ -80,12 +80,12 @@ def test_the_public_half_is_read_without_the_service() -> None:
 
 @pytest.mark.parametrize("address", ["hv:ci", "hv:ci/0", "hv:ci/latest", "hv:../../sys/seal/1", "awskms:"])
 def test_an_address_names_one_key_for_good(address: str) -> None:
-    assert "Write it like" in error_of(source_of(address))
+    assert "Use the form" in error_of(source_of(address))
 
 
 def test_a_source_needs_a_file_with_a_public_key() -> None:
-    assert "Write it like" in error_of(resolve_source("hv:ci/1", Path()))
-    assert "holds no public Ed25519 or P-256 key" in error_of(source_of("hv:ci/1", "null"))
+    assert "Use the form" in error_of(resolve_source("hv:ci/1", Path()))
+    assert "does not contain an Ed25519 or P-256 public key" in error_of(source_of("hv:ci/1", "null"))
 
 
 @pytest.mark.slow
@@ -99,7 +99,7 @@ def test_the_named_version_signs_also_after_a_rotation_in_vault(
     for message in b"", b"two\nlines" * 20_000:
         PublicKey.from_pem(pem).verify(key.sign(message), message)
     vault.call("POST", f"transit/keys/{name}/config", min_encryption_version=2)
-    with pytest.raises(UserFacingError, match="has retired that version"):
+    with pytest.raises(UserFacingError, match="has retired that key version"):
         key.sign(b"retired")
 
 
@@ -109,10 +109,10 @@ def test_each_answer_is_verified_so_a_replaced_key_signs_nothing(vault: VaultSer
     key = open_key(source, bytes)
     vault.call("POST", f"transit/keys/{name}/config", deletion_allowed=True)
     vault.call("DELETE", f"transit/keys/{name}")
-    with pytest.raises(UserFacingError, match="has no such key"):
+    with pytest.raises(UserFacingError, match="has no such active key"):
         key.sign(b"release")
     vault.make_key(name)
-    with pytest.raises(UserFacingError, match="answers with another key than that in"):
+    with pytest.raises(UserFacingError, match=r"The signature from .* does not match"):
         key.sign(b"release")
 
 
@@ -126,7 +126,7 @@ def test_a_running_program_outlasts_a_seal_and_takes_a_renewed_token(
     with vault.sealed(), pytest.raises(UserFacingError, match="is sealed"):
         key.sign(b"release")
     token.write_text("expired")
-    with pytest.raises(UserFacingError, match="does not let this machine sign"):
+    with pytest.raises(UserFacingError, match="denied permission to sign"):
         key.sign(b"release")
     token.write_text(TOKEN)
     key.public.verify(key.sign(b"release"), b"release")
@@ -142,7 +142,7 @@ def test_a_service_that_is_away_is_said_to_be(monkeypatch: pytest.MonkeyPatch) -
 def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kms, "MAX_ANSWER_SECONDS", 1.0)
     with impostor(monkeypatch, lambda _: None):
-        assert "has not answered in time" in error_of(source_of("hv:ci/1"))
+        assert "did not respond in time" in error_of(source_of("hv:ci/1"))
 
 
 @pytest.mark.slow

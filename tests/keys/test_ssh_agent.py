@@ -34,7 +34,7 @@ def test_the_ssh_agent_signs_for_a_fingerprint_or_a_file(ssh_agent: Path, kind: 
     run("ssh-add", "-D")
     with pytest.raises(UserFacingError, match="did not sign"):
         key.sign(b"statement")
-    with pytest.raises(UserFacingError, match="No ssh-agent here has the key"):
+    with pytest.raises(UserFacingError, match="is not loaded in an ssh-agent"):
         open_key(source, never)
 
 
@@ -55,7 +55,7 @@ def test_a_security_key_that_needs_no_touch_signs_nothing(ssh_agent: Path) -> No
         ssh_agent / "key", "ed25519-sk", "", "-w", find_authenticator(), "-O", "no-touch-required"
     )
     run("ssh-add", "-q", "-S", find_authenticator(), file)
-    with pytest.raises(UserFacingError, match="does not hold"):
+    with pytest.raises(UserFacingError, match="returned an invalid signature"):
         open_key(file, never).sign(b"statement")
 
 

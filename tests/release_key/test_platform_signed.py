@@ -149,7 +149,9 @@ def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     Path("status.json").write_bytes(site.org.status_file())
     shown = site.run(VERIFY)
     assert (shown.exit, shown.out[0]) == (0, "!")
-    assert "signed is widget 1.0 with signatures added, says acme's release key" in shown.text
+    assert (
+        "signed is widget 1.0 with platform signatures added, according to acme's release key" in shown.text
+    )
     told = site.run(f"{VERIFY} --json").json
     assert told["platform_signed"] == ["docs/read me (1).txt.asc", "widget.exe"]
     assert told["release_key"] == key.fingerprint

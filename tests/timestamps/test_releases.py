@@ -105,7 +105,7 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
         here.put(ANSWER, der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token))
         assert here.answer(f"{ARTIFACT} {demand}") == expected
         assert here.answer() == (0, None)
-    assert "23:31 UTC, says the timestamp authority" in here.verify(f"{ARTIFACT} {demand}").text
+    assert "23:31 UTC, according to the timestamp authority" in here.verify(f"{ARTIFACT} {demand}").text
     assert here.verify(f"{ARTIFACT} {demand} --json").json["timestamped_at"].endswith("T23:31:00.000Z")
 
 

@@ -65,7 +65,7 @@ def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: 
     ends = [index + 1 for index, byte in enumerate(whole[:-1]) if byte == ord("\n")]
     for damaged in (*(whole[:end] for end in (0, *ends, ends[2] - 5, len(whole) - 1)), whole + b"\n"):
         file.write_bytes(damaged)
-        with pytest.raises(QuorumsealError, match=r"damaged or cut short|was not written by"):
+        with pytest.raises(QuorumsealError, match=r"damaged or incomplete|is not a transfer file"):
             list(read_transfer_file(str(file)))
 
 

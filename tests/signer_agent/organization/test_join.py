@@ -61,7 +61,7 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
         team.finish(bob)
     assert "failed. To start your agent manually: quorumseal agent run" in joined
     gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", ends=None)
-    assert "No ssh-agent" in gone.text
+    assert "is not loaded in an ssh-agent" in gone.text
 
 
 def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:

@@ -26,7 +26,7 @@ def fork(laptops: AgentFactory) -> None:
 
 FAULTS: dict[str, Callable[[AgentFactory], object]] = {
     "": lambda _: None,
-    "others on this machine can reach": lambda laptops: (laptops.home("dan").directory / "signing.key").chmod(
+    "other users of this computer": lambda laptops: (laptops.home("dan").directory / "signing.key").chmod(
         0o644
     ),
     "Other users can replace": lambda laptops: laptops.home("dan").directory.chmod(0o777),
