@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pages for those who have no agent.  They are drawn from the record alone, and ask nobody who they are.
+"""A read-only web dashboard for people who do not run an agent, and a page for approving on a phone.
 
-``service`` is what the coordinator starts, with the ``settings`` of ``[dashboard]``.  ``web`` answers browsers.
-``views`` turn records into what the ``templates`` show, and ``rendering`` fills these, for an audit pack,
-too.  ``phone`` is the approval page.
+The dashboard shows releases, people, rules, and audit exceptions, all derived from the log and its
+attachments. It does not authenticate visitors, so it must listen on a loopback address or run behind a
+proxy that does.
+
+The coordinator starts ``service``, which reads the ``[dashboard]`` table through ``settings``. The ``web``
+package handles HTTP requests. ``views`` converts release records into the values that the templates
+display, and ``rendering`` fills in the templates. ``static_export`` renders the same pages as files for an
+audit pack. The ``phone`` package contains the approval page and the API that the approval page calls.
 """

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fills the templates.  They treat every text as foreign: it is made visible, cut short and escaped."""
+"""Renders the dashboard's Jinja templates.
+
+Every value is treated as untrusted: hidden characters are made visible, long text is truncated, and HTML is
+escaped. This prevents cross-site scripting (XSS), and spoofing with invisible or bidirectional characters.
+"""
 
 from datetime import datetime, timedelta
 from functools import cache
@@ -21,38 +25,47 @@ _MAX_LINES: Final = 12
 
 
 class PageLayout(Frozen):
-    """What stands around every page."""
+    """The values that every page needs for its header, footer, and links."""
 
     organisation: str
     is_demo: bool
     at: datetime
     size: int | None
-    """Of the log, which a page's script asks for again; None in a pack, whose pages are files."""
+    """The log's size, which the page's script polls to detect changes. It is None in an audit pack."""
     shows_quotes: bool
+    """Whether findings are shown with their excerpts from files and reports."""
 
     @property
     def is_pack(self) -> bool:
+        """Whether the page is a static file in an audit pack."""
         return self.size is None
 
     def address(self, page: str) -> str:
+        """Return the URL of a top-level page, such as ``releases``."""
         if self.is_pack:
             return "index.html" if page == "audit" else f"{page}.html"
         return f"/{page}"
 
     def address_of(self, row: ReleaseRow) -> str:
-        """In a pack it has no version: file systems take two for one.  Names need no quoting."""
+        """Return the URL of a release's page. Product names and versions never need URL encoding.
+
+        An audit pack names the file by a request digest, because two versions that differ only in case
+        would collide on some file systems.
+        """
         if self.is_pack:
             return f"release-{row.first_request.partition(':')[2][:32]}.html"
         return f"/releases/{row.product}/{row.version}"
 
 
 def render(template: str, frame: PageLayout, **values: object) -> bytes:
+    """Render a template, named without its ``.html`` suffix, as UTF-8."""
     return environment().get_template(f"{template}.html").render(frame=frame, **values).encode()
 
 
 @cache
 def environment() -> Environment:
-    made = Environment(
+    """Return the shared Jinja environment, which sanitizes the result of every template expression."""
+    jinja = Environment(
         autoescape=True,
         auto_reload=False,
         loader=FileSystemLoader(Path(__file__).parent / "templates"),
@@ -61,7 +74,7 @@ def environment() -> Environment:
         lstrip_blocks=True,
         finalize=_make_visible,
     )
-    made.filters.update(
+    jinja.filters.update(
         counted=count_text,
         day=_day,
         instant=instant_text,
@@ -71,19 +84,19 @@ def environment() -> Environment:
         span=span_text,
         whole=lambda text: escape(visible(text, limit=len(text))),
     )
-    return made
+    return jinja
 
 
 def _make_visible(value: object) -> object:
-    """Every expression of every template passes here."""
+    """Truncate a value and reveal its hidden characters. Jinja calls this for every template expression."""
     return value if isinstance(value, Markup) else visible(str(value), limit=MAX_TEXT_CHARS)
 
 
 def _lines(text: str) -> list[Markup]:
-    """Return a few lines; the last says how much is left out."""
+    """Split text into a limited number of escaped lines. The last line says how much text was omitted."""
     *first, last = text[:MAX_TEXT_CHARS].split("\n", _MAX_LINES - 1)
     rest = visible(last.replace("\n", " ") + text[MAX_TEXT_CHARS:], limit=len(last))
-    return [*(escape(visible(each, limit=len(each))) for each in first), escape(rest)]
+    return [*(escape(visible(line, limit=len(line))) for line in first), escape(rest)]
 
 
 def _day(at: datetime, now: datetime) -> str:
@@ -91,7 +104,7 @@ def _day(at: datetime, now: datetime) -> str:
 
 
 def span_text(span: timedelta) -> str:
-    """Return ``19 min``, ``3 h 05``, ``1 day 11 h`` or ``5 days``, rounded down."""
+    """Format a duration, rounded down, as ``19 min``, ``3 h 05``, ``1 day 11 h``, or ``5 days``."""
     hours, minutes = divmod(max(span, timedelta()) // timedelta(minutes=1), 60)
     days, hours = divmod(hours, 24)
     if days:

@@ -1,21 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service.  Without ``[dashboard]`` it loads no web server."""
+"""The coordinator service that runs the dashboard. It imports the web server only if that is configured."""
 
 import logging
 import threading
 from contextlib import closing
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal_addons.dashboard.settings import read_pages_settings
+from quorumseal_addons.dashboard.settings import read_dashboard_settings
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
-    if (settings := read_pages_settings(host.settings_file)) is None:
+    """Serve the dashboard until ``stop`` is set. Return immediately if there is no ``[dashboard]`` table."""
+    if (settings := read_dashboard_settings(host.settings_file)) is None:
         return
     from quorumseal_addons.dashboard.web.app import make_app
-    from quorumseal_addons.dashboard.web.server import PagesServer
+    from quorumseal_addons.dashboard.web.server import DashboardServer
 
-    with closing(PagesServer(settings.listen, make_app(host, settings))) as server:
+    with closing(DashboardServer(settings.listen, make_app(host, settings))) as server:
         server.start()
-        logging.getLogger("dashboard").info("The pages are at %s", settings.url or server.url)
+        logging.getLogger("dashboard").info("The dashboard is available at %s", settings.url or server.url)
         stop.wait()

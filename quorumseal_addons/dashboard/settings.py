@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``[dashboard]`` of ``coordinator.toml``.  The manual explains each setting."""
+"""Reads the ``[dashboard]`` table of ``coordinator.toml``."""
 
 import re
 from ipaddress import ip_address
@@ -18,35 +18,38 @@ _LISTEN: Final = re.compile(rf"{_HOST}:(?P<port>[0-9]{{1,5}})")
 _ORIGIN: Final = re.compile(rf"https?://{_HOST}(:[0-9]{{1,5}})?")
 
 
-class PagesSettings(Frozen):
-    """Where the pages listen, and what stands in front of them."""
+class DashboardSettings(Frozen):
+    """The dashboard's listening address, and the settings that describe the proxy in front of it."""
 
     listen: str = DEFAULT_LISTEN
-    """``HOST:PORT``, or the path of a socket."""
+    """Either ``HOST:PORT`` or the path of a Unix socket."""
     url: str = ""
-    """Their address in browsers, without a path; empty without a proxy."""
+    """The URL that browsers use, without a path. It is empty if there is no proxy."""
     behind_sign_in: bool = False
-    """Only then do pages quote from files and reports: findings name open holes."""
+    """Whether the proxy requires a sign-in. If not, excerpts are hidden, as they can reveal security bugs."""
     approval_page: str = ""
-    """The origin of the page where people approve with a passkey; empty without one."""
+    """The origin of the page on which people approve with a passkey, or an empty string if there is none."""
 
     @property
     def hosts(self) -> frozenset[str]:
-        """The names by which a browser may ask."""
+        """The host names that the dashboard accepts in a request's ``Host`` header."""
         own = _host_in(_ORIGIN, self.url) or _host_in(_LISTEN, self.listen)
         return frozenset({"localhost", "127.0.0.1", "::1", own}) - {""}
 
 
-def read_pages_settings(file: Path) -> PagesSettings | None:
-    """Return nothing without the table.  Unless a proxy is named, only this machine may reach the pages."""
-    if "dashboard" not in read_all_settings(file):  # an empty table counts
+def read_dashboard_settings(file: Path) -> DashboardSettings | None:
+    """Return the dashboard's settings, or None if the file has no ``[dashboard]`` table.
+
+    The dashboard has no authentication, so it must listen on a local address unless ``url`` names a proxy.
+    """
+    if "dashboard" not in read_all_settings(file):  # Even an empty table enables the dashboard.
         return None
     with reading_settings(file, "dashboard") as fields:
         fields.require_known("url", "approval_page", "behind_sign_in", "listen")
         url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
         if not url and (approval_page or behind_sign_in):
-            raise fields.invalid_field("url", "the address of the proxy in front of the pages")
+            raise fields.invalid_field("url", "the URL of the proxy in front of the dashboard")
         if approval_page and _host_in(_ORIGIN, approval_page) == _host_in(_ORIGIN, url):
             raise UserFacingError(
                 "usage.settings",
@@ -56,7 +59,7 @@ def read_pages_settings(file: Path) -> PagesSettings | None:
                 "and update the setting.",
             )
         listen = _listen(fields, has_proxy=bool(url)) if "listen" in fields else DEFAULT_LISTEN
-        return PagesSettings(
+        return DashboardSettings(
             listen=listen, url=url, behind_sign_in=behind_sign_in, approval_page=approval_page
         )
 
@@ -74,9 +77,9 @@ def _listen(fields: FieldReader, *, has_proxy: bool) -> str:
     if (text := fields.text("listen")).startswith("/"):
         return text
     if not (found := _LISTEN.fullmatch(text.lower())) or int(found["port"]) > 0xFFFF:
-        raise fields.invalid_field("listen", "HOST:PORT, or the path of a socket")
+        raise fields.invalid_field("listen", "HOST:PORT, or the path of a Unix socket")
     if not has_proxy and not _is_local(found["host"].strip("[]")):
-        raise fields.invalid_field("listen", "127.0.0.1:PORT, unless url names a proxy that checks who reads")
+        raise fields.invalid_field("listen", "127.0.0.1:PORT, unless url names a proxy that requires sign-in")
     return text.lower()
 
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages of an audit pack: files without a script, the same bytes on every day."""
+"""Renders the dashboard as static files for an audit pack.
+
+The files contain no scripts and do not depend on the current time, so an auditor can regenerate them from
+the log and compare them byte for byte.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -17,7 +21,7 @@ from quorumseal_addons.dashboard.views.totals import add_up
 
 
 class PackPages:
-    """Returns names of files with their contents: first of each release, then of the rest."""
+    """Renders an audit pack's pages. Call ``draw_release`` for each release, and then ``draw_rest``."""
 
     def __init__(self, state: LogState, history: LogHistory) -> None:
         self._state, self._history = state, history
@@ -31,12 +35,13 @@ class PackPages:
         self._rows: dict[str, ReleaseRow] = {}
 
     def draw_release(self, record: ReleaseRecord) -> tuple[str, bytes]:
+        """Return the file name and the content of a release's page."""
         view, row = ReleaseView(record), row_of(record)
         self._rows[view.name] = row
         return self._frame.address_of(row), render("release", self._frame, page=view, passkeys={})
 
     def find_row(self, release: str) -> ReleaseRow | None:
-        """Of ``PRODUCT@VERSION``, if its page was drawn."""
+        """Return the list row for ``PRODUCT@VERSION``, or None if that release's page was not rendered."""
         return self._rows.get(release)
 
     def draw_rest(
@@ -48,6 +53,15 @@ class PackPages:
         gaps: Sequence[str],
         limits: Sequence[str],
     ) -> Iterator[tuple[str, bytes]]:
+        """Yield the file names and contents of the audit, releases, and people pages, and the stylesheet.
+
+        Args:
+            period: A description of the audited period.
+            verdict: The severity and the one-line summary of the audit's result.
+            notes: The exceptions that the audit found, by heading.
+            gaps: Descriptions of what this audit could not check.
+            limits: Descriptions of what no audit of a log can show.
+        """
         frame, rows = self._frame, sorted(self._rows.values(), key=lambda row: row.at, reverse=True)
         pages: dict[str, dict[str, object]] = {
             "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
@@ -56,4 +70,4 @@ class PackPages:
         }
         for name, values in pages.items():
             yield frame.address(name), render(name, frame, **values)
-        yield "pages.css", (STATIC / "pages.css").read_bytes()
+        yield "dashboard.css", (STATIC / "dashboard.css").read_bytes()

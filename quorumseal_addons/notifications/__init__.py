@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells people what needs them: by mail, in Slack, and by signed webhooks.
+"""Notifies people about requests, releases, and policy changes by email, Slack, and signed webhooks.
 
-Nothing is queued.  ``request_news``, ``release_news`` and ``policy_news`` draw what there is to say now, as
-``notification``s, with the ``approvals`` in words and ``reminders`` in working time.  One ``courier`` for
-each channel (``mail``, ``webhooks``) sends what it has not sent yet.  So whatever was down, nothing is
-lost, and nothing is said that has stopped being true.  ``service`` starts the couriers by the ``settings``.
+There is no message queue. Instead, ``request_events``, ``release_events``, and ``policy_events`` derive the
+notifications that currently apply from the log. They use ``approvals`` to describe approvals and warnings,
+and ``reminders`` to schedule reminders during working hours.
+
+Each channel (see ``email_channel`` and ``webhooks``) has its own ``dispatcher``, which sends the
+notifications that it has not yet sent, and retries for up to a week. After an outage, people therefore
+receive the notifications that still apply, and none that are out of date. ``service`` reads the
+``settings`` and starts the dispatchers.
 """

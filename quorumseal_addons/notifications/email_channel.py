@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Mail through one SMTP server."""
+"""Sends notifications as email through an SMTP server."""
 
 import re
 import smtplib
@@ -23,7 +23,7 @@ ADDRESS: Final = re.compile(
 )
 _COLUMNS: Final = 76
 _UNFOLDED: Final = SMTP.clone(max_line_length=998)
-"""Or a long link would be encoded, and a long id with it."""
+"""Allows long lines, because the default limit would cause long links and message IDs to be encoded."""
 
 
 class SmtpSecurity(StrEnum):
@@ -32,11 +32,11 @@ class SmtpSecurity(StrEnum):
     STARTTLS = "starttls"
     TLS = "tls"
     PLAIN = "plain"
-    """For a server on this machine, and never with a password."""
+    """No encryption. This is meant for a server on the same computer, and cannot be used with a password."""
 
 
 class EmailChannel(Frozen):
-    """A mail server, and the address of each person."""
+    """A ``Channel`` that sends a separate email to each person. ``mailboxes`` maps names to addresses."""
 
     host: str
     port: int
@@ -58,21 +58,23 @@ class EmailChannel(Frozen):
 
     def deliver(self, message: Message, *, at: datetime) -> None:
         (name,) = message.to
-        mail = _write_mail(message, self.sender, self.mailboxes[name], at)
+        mail = _write_email(message, self.sender, self.mailboxes[name], at)
         try:
             with self.client.open_socket(self.host, self.port) as connected:
                 self._send(connected, mail, self.mailboxes[name])
         except smtplib.SMTPRecipientsRefused as error:
             code = max(code for code, _ in error.recipients.values())
-            raise DeliveryError(f"the mail server refuses {name}'s address with {code}") from None
+            raise DeliveryError(f"the SMTP server rejected {name}'s address with code {code}") from None
         except smtplib.SMTPDataError as error:
-            raise DeliveryError(f"the mail server refuses {name}'s mail with {error.smtp_code}") from None
+            raise DeliveryError(
+                f"the SMTP server rejected {name}'s email with code {error.smtp_code}"
+            ) from None
         except smtplib.SMTPResponseException as error:
-            raise DeliveryError(f"the mail server answers {error.smtp_code}", is_down=True) from None
-        except smtplib.SMTPException as error:  # its text may be the server's
-            raise DeliveryError(f"no mail is sent ({type(error).__name__})", is_down=True) from None
-        except (OSError, HttpRequestError, ValueError) as error:  # the last: a challenge that is no base64
-            raise DeliveryError(f"no mail is sent ({failure_text(error)})", is_down=True) from None
+            raise DeliveryError(f"the SMTP server returned code {error.smtp_code}", is_down=True) from None
+        except smtplib.SMTPException as error:  # Omit the error's message, which can quote the server.
+            raise DeliveryError(f"cannot send email ({type(error).__name__})", is_down=True) from None
+        except (OSError, HttpRequestError, ValueError) as error:  # Invalid base64 causes the ValueError.
+            raise DeliveryError(f"cannot send email ({failure_text(error)})", is_down=True) from None
 
     def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:
         if self.security is SmtpSecurity.TLS:
@@ -84,16 +86,16 @@ class EmailChannel(Frozen):
             if self.login is not None:
                 client.login(*self.login)
             client.send_message(mail, self.sender, [mailbox])
-            with suppress(OSError):  # the server has the mail already
+            with suppress(OSError):  # The server has already accepted the email.
                 client.quit()
 
 
 class _Smtp(smtplib.SMTP):
-    """An SMTP client on an open socket."""
+    """An SMTP client that uses a socket that is already connected."""
 
     def __init__(self, connected: socket.socket, host: str, port: int) -> None:
         self._connected = connected
-        name = socket.gethostname()  # smtplib would ask a name server, which can take seconds
+        name = socket.gethostname()  # By default, smtplib does a DNS lookup, which can take seconds.
         literal = f"[{connected.getsockname()[0]}]"
         super().__init__(host, port, local_hostname=name if "." in name else literal)
 
@@ -101,10 +103,10 @@ class _Smtp(smtplib.SMTP):
         return self._connected
 
 
-def _write_mail(message: Message, sender: str, mailbox: str, at: datetime) -> EmailMessage:
+def _write_email(message: Message, sender: str, mailbox: str, at: datetime) -> EmailMessage:
     mail, domain = EmailMessage(policy=_UNFOLDED), sender.rpartition("@")[2]
     mail["From"], mail["To"] = sender, mailbox
-    mail["Subject"] = message.subject  # no prefix: a locked phone shows 60 characters
+    mail["Subject"] = message.subject  # There is no prefix, because a lock screen shows about 60 characters.
     mail["Date"] = format_datetime(at)
     mail["Message-ID"] = f"<{message.id}@{domain}>"
     mail["List-Id"] = f"<quorumseal.{domain}>"

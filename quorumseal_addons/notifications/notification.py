@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What there is to say, to whom, and what takes it there."""
+"""Defines notifications, their recipients, and the interface of the channels that deliver them."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
@@ -10,35 +10,39 @@ from quorumseal.frozen import Frozen, field
 from quorumseal.rules.state import LogState
 
 AUDIT: Final = "audit"
-"""A recipient who is no member, and hears what everybody hears."""
+"""The name of a special recipient who is not a signer, but receives all organization-wide notifications."""
 MAX_DELIVERY_SECONDS: Final = 10.0
 
 
 class Notification(Frozen, kw_only=True):
-    """It is the coordinator's word.  So it has no tick, and no text that a person or a file supplied."""
+    """An event that people should be told about.
+
+    Recipients cannot verify a notification, so it never contains a check mark. To prevent phishing, it also
+    never contains free-form text from a person or a file.
+    """
 
     kind: str
     about: str
-    """Such as a request's digest.  Each person hears once of each kind, about and round."""
+    """The object of the event, such as a request's digest. With ``kind`` and ``round``, it deduplicates."""
     round: str = ""
-    """Another one makes it a reminder."""
+    """Changing this value causes the notification to be sent again, as a reminder."""
     at: datetime
-    """From when it is to be said."""
+    """The earliest time at which to send the notification."""
     to: frozenset[str]
     subject: str
     paragraphs: tuple[str, ...]
-    """Slack gets only the first."""
+    """The body text. A Slack message contains only the first paragraph."""
     command: str = ""
-    """For those who have an agent."""
+    """A suggested command, for the recipients who have an agent."""
     phone_links: Mapping[str, str] = field(default_factory=dict)
-    """By name.  Whoever has one can read the findings, so none goes where several people read."""
+    """Approval links by recipient. A link gives access to the findings, so shared channels never get one."""
 
 
 class Message(Frozen):
-    """A notification on its way."""
+    """A notification that is addressed to specific recipients on one channel."""
 
     id: str
-    """The same at each attempt."""
+    """An identifier that stays the same across retries, so that a receiver can discard duplicates."""
     organisation: str
     release: str | None
     notification: Notification
@@ -49,42 +53,44 @@ class Message(Frozen):
 
 
 class Channel(Protocol):
-    """A mail server, a chat or a webhook."""
+    """A way to deliver messages: an SMTP server, a Slack channel, or a webhook."""
 
     @property
     def is_personal(self) -> bool:
-        """Whether only its recipient reads a message."""
+        """Whether each message can be read only by its recipient."""
 
-    def reaches(self, name: str) -> bool: ...
+    def reaches(self, name: str) -> bool:
+        """Return whether this channel can deliver messages to the named person."""
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
-        """Return who shares one message."""
+        """Divide recipients into groups, each of which receives a single message."""
 
     def deliver(self, message: Message, *, at: datetime) -> None:
-        """Return once the receiver has it; else raise ``DeliveryError``."""
+        """Send a message and wait until the receiver accepts it. Raises ``DeliveryError`` on failure."""
 
 
 class DeliveryError(UserFacingError):
-    """The reason has no text of the receiver's, which may repeat a secret."""
+    """A message was not delivered. The reason never quotes the receiver, which could echo a secret."""
 
     def __init__(self, reason: str, *, is_down: bool = False) -> None:
-        next_step = "It is tried again for a week. Mend the receiver, or [notifications] in the settings."
+        next_step = "Delivery is retried for a week. Check the receiver and the [notifications] settings."
         super().__init__("notification.not_taken", reason, next_step)
         self.is_down = is_down
-        """Whether nobody else would be reached there either."""
+        """Whether the whole channel is unavailable, so that messages to other people would also fail."""
 
 
 def members(state: LogState) -> frozenset[str]:
-    """Return the persons of policy and root, whatever keys they have."""
+    """Return the names of all people in the policy or the root of trust, excluding machine signers."""
     return state.policy.persons | state.root.persons
 
 
 def everybody(state: LogState) -> frozenset[str]:
+    """Return the recipients of an organization-wide notification: all members and the audit recipient."""
     return members(state) | {AUDIT}
 
 
 def without_agent(state: LogState) -> frozenset[str]:
-    """Return who has only passkeys, and so no use for a command."""
+    """Return the names of the signers who have only passkeys, and therefore cannot run commands."""
     return frozenset(
         signer.name for signer in state.policy.signers if all(key.is_passkey for key in signer.keys)
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What there is to say about the policy: it is new, it will expire, or the root must sign the next."""
+"""Derives the notifications about policies: proposals, changes, blocked keys, and upcoming expiry."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
@@ -19,7 +19,7 @@ from quorumseal_addons.notifications.notification import Notification, everybody
 from quorumseal_addons.notifications.reminders import find_calendar, in_working_time
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
-"""So long before a policy expires."""
+"""How many days before the policy expires the administrators are reminded."""
 _MAX_LISTED_RELEASES: Final = 10
 _BACKLOG_MESSAGES: Final = {
     "resume": (
@@ -44,14 +44,15 @@ _BACKLOG_MESSAGES: Final = {
 """Subject, advice, command, and delay. The delay lets a whole batch of requests be resumed first."""
 
 
-def draw_policy_news(
+def draw_policy_events(
     state: LogState, history: LogHistory, proposals: Sequence[Proposal], *, at: datetime
 ) -> Iterator[Notification]:
+    """Yield the notifications about the policy that currently apply, including those already sent."""
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
     yield from _draw_backlog(state, history, at)
     yield from (
-        _ask_root(proposal, state, at)
+        _invite_administrators(proposal, state, at)
         for proposal in proposals
         if proposal.policy.history == state.policy.lineage
     )
@@ -67,9 +68,10 @@ def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]
                     about=" ".join(sorted(blocked)),
                     at=logged.entry.at,
                     to=everybody(state),
-                    subject=f"A key of {name} is blocked",
+                    subject=f"A key that belongs to {name} was blocked",
                     paragraphs=(
-                        "Its approvals of open requests do not count. The root must revoke or unblock it.",
+                        "Approvals that this key signed no longer count toward open requests."
+                        " The policy administrators must revoke or unblock the key.",
                     ),
                     command="quorumseal policy show",
                 )
@@ -79,18 +81,18 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
     *earlier, newest = history.find(index_keys.POLICIES, newest=2)
     for before in earlier:
         old = LoggedPolicy.of(before.position, before.entry).policy
-        said = f"The root has signed it. It holds until {day_text(state.policy.expires)}."
+        text = f"The administrators signed a new policy, which expires on {day_text(state.policy.expires)}."
         if old.revoked_keys != state.policy.revoked_keys:
-            said += "\nIt revokes keys. Releases that need one of them may count no more."
+            text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
         if unblocks_of(state.policy):
-            said += "\nIt unblocks keys, so whoever has those keys can sign again."
+            text += "\nThe policy unblocks keys, so whoever has those keys can sign again."
         yield Notification(
             kind="policy",
             about=state.policy.digest,
             at=newest.entry.at,
             to=everybody(state),
             subject=f"{state.root.organisation} has a new policy",
-            paragraphs=(said,),
+            paragraphs=(text,),
             command="quorumseal policy show",
         )
 
@@ -98,27 +100,28 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
 def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterator[Notification]:
     """Each person gets one message about all of their interrupted requests, instead of one per request."""
     backlog = find_backlog(state, history, at=at)
-    for kind, cases_by_person in (
+    for kind, ceremonies_by_person in (
         ("resume", backlog.to_resume),
         ("rerun-job", backlog.to_rerun),
         ("renew", backlog.to_renew),
     ):
         subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
-        for name, cases in cases_by_person.items():
-            newest = max(cases, key=lambda ceremony_state: ceremony_state.chain[0].position)
+        for name, ceremonies in ceremonies_by_person.items():
+            newest = max(ceremonies, key=lambda ceremony_state: ceremony_state.chain[0].position)
             releases = names_text(
-                [ceremony_state.release for ceremony_state in cases], limit=_MAX_LISTED_RELEASES
+                [ceremony_state.release for ceremony_state in ceremonies], limit=_MAX_LISTED_RELEASES
             )
-            due = time_text(min(ceremony_state.deadline for ceremony_state in cases))
+            due = time_text(min(ceremony_state.deadline for ceremony_state in ceremonies))
             yield Notification(
                 kind=kind,
                 about=f"{state.policy.digest} {newest.request.digest}",
                 at=max(
-                    ceremony_state.ended_at or ceremony_state.chain[0].entry.at for ceremony_state in cases
+                    ceremony_state.ended_at or ceremony_state.chain[0].entry.at
+                    for ceremony_state in ceremonies
                 )
                 + delay,
                 to=frozenset({name}),
-                subject=subject.format(count_text(len(cases), "request")),
+                subject=subject.format(count_text(len(ceremonies), "request")),
                 paragraphs=(
                     f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
                 ),
@@ -145,15 +148,15 @@ def draw_stale_proposals(
             )
 
 
-def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification:
+def _invite_administrators(proposal: Proposal, state: LogState, at: datetime) -> Notification:
     awaited = awaited_signers(proposal, state)
     return Notification(
         kind="proposal",
         about=proposal.policy.digest,
         at=at,
         to=frozenset(awaited),
-        subject=f"Decide on a new policy for {state.root.organisation}",
-        paragraphs=(f"A proposal waits for {names_text(awaited, 'or')}. Your agent shows what it changes.",),
+        subject=f"Review a proposed policy for {state.root.organisation}",
+        paragraphs=(f"A proposed policy is waiting for {names_text(awaited, 'or')} to review and sign it.",),
         command="quorumseal policy sign",
     )
 
@@ -172,6 +175,6 @@ def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
             at=at,
             to=state.root.persons,
             subject=f"The policy of {state.root.organisation} {verb} on {day_text(end)}",
-            paragraphs=(f"From {time_text(end)} on, nothing can be released until the root renews it.",),
+            paragraphs=(f"Nothing can be released after {time_text(end)} until the policy is renewed.",),
             command="quorumseal policy edit --renew",
         )

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What there is to say about a release.  It has one verdict, so "published" never meets "do not use"."""
+"""Derives the notifications about a release's status.
+
+They all come from a single status, so a release is never announced as both published and revoked.
+"""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
@@ -17,7 +20,7 @@ from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
-from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
+from quorumseal_addons.notifications.approvals import count_warnings, describe_approvals
 from quorumseal_addons.notifications.notification import AUDIT, Notification, everybody
 from quorumseal_addons.notifications.reminders import (
     find_calendar,
@@ -30,25 +33,25 @@ from quorumseal_addons.notifications.request_events import RequestEvents
 
 PUBLISHED: Final = "published"
 MIN_PUBLISHED_TIME: Final = timedelta(seconds=10)
-"""An agent that comes to revoke a release may first be the witness that publishes it."""
+"""Delays a "published" notification, because an agent may cosign the log just before it revokes a release."""
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
 _LOST_WITH_KEY_OR_LOG: Final = (Validity.REVOKED_KEY, Validity.UNLISTED)
 
 
 class ReleaseEvents:
-    """Of one record, with its cases."""
+    """Derives the notifications for one release from its record and the states of its requests."""
 
     def __init__(
-        self, record: ReleaseRecord, cases: Sequence[CeremonyState], state: LogState, history: LogHistory
+        self, record: ReleaseRecord, ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
     ) -> None:
         self._record, self._state, self._history = record, state, history
-        self._cases = {ceremony_state.request.digest: ceremony_state for ceremony_state in cases}
-        self._main, self._case = record.request(record.main), self._cases[record.main]
+        self._ceremonies = {ceremony_state.request.digest: ceremony_state for ceremony_state in ceremonies}
+        self._main, self._ceremony = record.request(record.main), self._ceremonies[record.main]
         self._name = f"{record.product} {record.version}"
 
     @property
     def changes_by_itself(self) -> bool:
-        """Whether time alone may bring more to say."""
+        """Whether more notifications can become due as time passes, even without new log entries."""
         verdict = self._record.verdict
         return (
             any(request.is_open for request in self._record.requests)
@@ -57,24 +60,30 @@ class ReleaseEvents:
         )
 
     def draw(self) -> Iterator[Notification]:
+        """Yield the notifications for this release. Some may be already sent or not yet due."""
         record, verdict = self._record, self._record.verdict
         if record.is_stopped:
-            yield self._tell_stopped()
+            yield self._stopped_notice()
         elif verdict.state is ReleaseState.APPROVED:
-            yield self._tell_unwitnessed()
+            yield self._witness_notice()
         elif verdict.state is ReleaseState.LAPSED:
             end = min(verdict.until or record.as_of, record.as_of)
-            yield self._tell("lapsed", f"Do not use {self._name}: its break-glass has lapsed", at=end)
+            yield self._status_notice(
+                "lapsed", f"Do not use {self._name}: its break-glass approval expired", at=end
+            )
         elif verdict.condition is Validity.UNWITNESSED:
-            yield self._tell("unwitnessed", f"No witness came: {self._name}", at=self._case.request.expires)
+            subject = f"Not witnessed in time: {self._name}"
+            yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
         elif verdict.state is ReleaseState.PUBLISHED:
             yield from self._draw_published()
         for request in record.requests:
-            yield from RequestEvents(record, request, self._cases[request.digest], self._state).draw()
+            yield from RequestEvents(record, request, self._ceremonies[request.digest], self._state).draw()
         yield from self._draw_reports_due()
 
-    def _tell(self, kind: str, subject: str, *more: str, at: datetime, line: str = "") -> Notification:
-        """The verdict goes to the requester; all that has to do with a break-glass goes to everybody."""
+    def _status_notice(
+        self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
+    ) -> Notification:
+        """Build a status notification for the requester or, unless it is a regular release, for everyone."""
         line = line or verdict_line(self._record, Viewer())[1]
         is_for_all = self._main.ratifies or self._main.action is not Action.RELEASE
         return Notification(
@@ -84,90 +93,96 @@ class ReleaseEvents:
             to=everybody(self._state) if is_for_all else frozenset({self._main.requester}),
             subject=subject,
             paragraphs=("\n".join([f"{line.removesuffix('.')}.", *more]),),
-            command=f"quorumseal show {self._case.release}",
+            command=f"quorumseal show {self._ceremony.release}",
         )
 
-    def _tell_stopped(self) -> Notification:
+    def _stopped_notice(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()
         stale = stale_signatures_text(self._record, self._state.policy)
-        advice = ["Consumers learn it only from the new status.json.", *filter(None, [stale])]
-        told = self._tell(str(verdict.state), f"Do not use {self._name}", at=since)
-        told = replace(told, paragraphs=(*told.paragraphs, "\n".join(advice)))
-        if verdict.condition in _LOST_WITH_KEY_OR_LOG:  # it may be hundreds; all hear of the policy
-            return replace(told, to=told.to | {AUDIT}, command="quorumseal request --reapprove")
-        told = replace(told, to=everybody(self._state))
+        advice = ["To inform your users, publish the updated status.json.", *filter(None, [stale])]
+        notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
+        notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
+        # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
+        if verdict.condition in _LOST_WITH_KEY_OR_LOG:
+            return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
+        notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             times = reminder_times(since, verdict.until, find_calendar(self._state))
             return replace(
-                told,
-                about=f"{told.about} {verdict.until}",
+                notice,
+                about=f"{notice.about} {verdict.until}",
                 round=str(at := newest_of(since, times, at=self._record.as_of)),
                 at=at,
-                paragraphs=(*told.paragraphs, "When the hold ends, it counts again, unless it is revoked."),
+                paragraphs=(
+                    *notice.paragraphs,
+                    "Unless it is revoked, it is valid again when the hold ends.",
+                ),
             )
-        return told
+        return notice
 
     def _find_stop_time(self) -> datetime:
-        """What stops it may be a policy, or a revocation of the same bytes under another version."""
-        times = [self._case.chain[-1].entry.at]
+        """Return when the release became invalid, perhaps through a policy or another version's revocation."""
+        times = [self._ceremony.chain[-1].entry.at]
         if self._record.verdict.condition in _LOST_WITH_KEY_OR_LOG:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
-            validity = standing_of(self._case, self._state, self._history, at=self._record.as_of)
+            validity = standing_of(self._ceremony, self._state, self._history, at=self._record.as_of)
             commits = {outcome.commit for outcome in validity.revocations}
             logged = self._history.find(index_keys.revocations(self._record.product))
             times += [stored.entry.at for stored in logged if stored.entry.digest in commits]
         return max(times)
 
-    def _tell_unwitnessed(self) -> Notification:
+    def _witness_notice(self) -> Notification:
         witnesses = self._who(PendingAction.WITNESS)
-        waits = "Break-glass waits" if self._record.verdict.break_glass else "Waits"
-        told = self._tell(
+        waits = "Break-glass release is waiting" if self._record.verdict.break_glass else "Waiting"
+        notice = self._status_notice(
             "witness",
             f"{waits} for a witness: {self._name}",
-            f"The agent of {names_text(witnesses, 'or')} must read the log.",
-            at=self._case.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
+            f"{names_text(witnesses, 'or')} must run their agent so that it can cosign the log.",
+            at=self._ceremony.chain[-1].entry.at + MAX_WAIT_FOR_WITNESS,
         )
-        return replace(told, to=told.to | {*witnesses}, command="quorumseal agent run --once")
+        return replace(notice, to=notice.to | {*witnesses}, command="quorumseal agent run --once")
 
     def _draw_published(self) -> Iterator[Notification]:
         record, main = self._record, self._main
         is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
-        since = max([self._case.chain[-1].entry.at, *self._case.witnessed.values()])
+        since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
         holds = (
             ceremony_state
-            for ceremony_state in self._cases.values()
+            for ceremony_state in self._ceremonies.values()
             if ceremony_state.is_committed and ceremony_state.request.action is Action.HOLD
         )
         freed = max([since, *(ceremony_state.ceremony.until or since for ceremony_state in holds)])
         if record.verdict.break_glass and (until := record.verdict.until):
             times = reminder_times(since, until, find_calendar(self._state))
             at = newest_of(since, times, at=record.as_of)
-            told = self._tell(
+            notice = self._status_notice(
                 "provisional",
-                f"Break-glass: {self._name} counts until {time_text(until)}, unless it is ratified",
-                *tell_approvals(main),
+                f"Break-glass: {self._name} expires on {time_text(until)}, unless it is ratified",
+                *describe_approvals(main),
                 at=at,
-                line=f"{self._name} was released by break-glass, without the full quorum",
+                line=f"{self._name} is a break-glass release, which expires without the regular approvals",
             )
-            asks = (
-                f"quorumseal request {self._case.release}"
+            command = (
+                f"quorumseal request {self._ceremony.release}"
                 if self._who(PendingAction.RATIFY)
-                else told.command
+                else notice.command
             )
-            yield replace(told, round=str(at), command=asks)
+            yield replace(notice, round=str(at), command=command)
         elif since < freed <= record.as_of:
-            told = self._tell(
+            notice = self._status_notice(
                 "hold-ended",
-                f"The hold of {self._name} has ended",
+                f"The hold on {self._name} has ended",
                 at=freed,
-                line=f"{self._name} counts again",
+                line=f"{self._name} is valid again",
             )
-            yield replace(told, about=f"{told.about} {freed}", to=everybody(self._state))
+            yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
         elif not is_in_doubt:
-            subject = f"{'Ratified' if main.ratifies else 'Published'}: {self._name}{count_warnings(main)}"
-            told = self._tell(PUBLISHED, subject, *tell_approvals(main), at=since + MIN_PUBLISHED_TIME)
-            yield replace(told, command=f"quorumseal fetch {self._case.release}")
+            subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
+            notice = self._status_notice(
+                PUBLISHED, subject, *describe_approvals(main), at=since + MIN_PUBLISHED_TIME
+            )
+            yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
 
     def _draw_reports_due(self) -> Iterator[Notification]:
         settings = self._state.settings
@@ -175,7 +190,7 @@ class ReleaseEvents:
             return
         calendar = settings.calendar
         for step in (step for step in self._record.next if step.do is PendingAction.REPORT):
-            ceremony_state = self._cases[step.request or ""]
+            ceremony_state = self._ceremonies[step.request or ""]
             start = ceremony_state.chain[-1].entry.at
             end = start + settings.report_within
             due = Notification(
@@ -183,13 +198,13 @@ class ReleaseEvents:
                 about=ceremony_state.request.digest,
                 at=min(half_time(start, end, calendar), end),
                 to=frozenset(step.who),
-                subject=f"Report on the break-glass of {self._name}",
-                paragraphs=(f"{names_text(step.who, 'or')} must say what happened, by {time_text(end)}.",),
+                subject=f"Incident report due for the break-glass release of {self._name}",
+                paragraphs=(f"{names_text(step.who, 'or')} must submit the report by {time_text(end)}.",),
                 command=f"quorumseal report {ceremony_state.release} --reason TEXT",
             )
             if self._record.as_of < end:
                 yield due
-            subject = f"Late: the report on the break-glass of {self._name}"
+            subject = f"Incident report overdue for the break-glass release of {self._name}"
             yield replace(
                 due,
                 kind="report-late",

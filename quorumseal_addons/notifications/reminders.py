@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""When people are reminded: at half time, and shortly before the end.  Only what is urgent wakes anybody."""
+"""Schedules reminders halfway to a deadline and shortly before it.
+
+With a business calendar, reminders are sent during working hours. Urgent requests pass no calendar.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime, timedelta
@@ -20,7 +23,7 @@ def find_calendar(state: LogState) -> BusinessCalendar | None:
 
 
 def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime:
-    """Return the instant itself, or else when work starts next."""
+    """Return ``at`` if it is within working hours, or else the start of the next working period."""
     if calendar is None:
         return at
     zone = ZoneInfo(calendar.zone)
@@ -30,12 +33,12 @@ def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime
 
 
 def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> datetime:
-    """Without a calendar, any hour will do."""
+    """Return the midpoint between two times, postponed to working hours if there is a calendar."""
     return in_working_time(start + (end - start) / 2, calendar)
 
 
 def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> list[datetime]:
-    """The last call comes while people still work, even if the end is on a Sunday."""
+    """Return the reminder times for a deadline. With a calendar, even the last is within working hours."""
     last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
     times = [start]
     for instant in sorted((half_time(start, end, calendar), last)):
@@ -45,7 +48,7 @@ def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | 
 
 
 def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> datetime:
-    """Who has missed several reminders gets only one."""
+    """Return the latest of the times that has passed, so that several missed reminders result in only one."""
     return max([start, *(instant for instant in times if instant <= at)])
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service."""
+"""The coordinator service that sends notifications."""
 
 import threading
 
@@ -8,6 +8,7 @@ from quorumseal.system.settings import reading_settings
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    """Run a dispatcher thread for each configured channel until ``stop`` is set."""
     with reading_settings(host.settings_file, "notifications") as fields:
         if not fields.names():
             return
@@ -15,13 +16,13 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
         from quorumseal_addons.notifications.settings import read_settings
 
         settings = read_settings(fields, host.settings_file.parent)
-    couriers = [
+    threads = [
         threading.Thread(
             target=ChannelDispatcher(host, settings, name).follow, args=(stop,), name=name, daemon=True
         )
         for name in settings.channels
     ]
-    for courier in couriers:
-        courier.start()
-    for courier in couriers:
-        courier.join()
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``[notifications]`` of ``coordinator.toml``: each table in it is a channel.  Secrets lie in files."""
+"""Reads ``[notifications]`` in ``coordinator.toml``. Each subtable is a channel, and secrets are in files."""
 
 import re
 from collections.abc import Mapping
@@ -25,7 +25,7 @@ _SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5}
 
 
 class ChannelKind(StrEnum):
-    """What a channel leads to."""
+    """The values of a channel's ``kind`` setting."""
 
     MAIL = "mail"
     SLACK = "slack"
@@ -33,28 +33,30 @@ class ChannelKind(StrEnum):
 
 
 class NotificationSettings(Frozen):
-    """The channels by name, and where links lead."""
+    """The configured channels by name, and the URL of the dashboard for use in links."""
 
     channels: Mapping[str, Channel]
-    pages: str | None = None
+    dashboard: str | None = None
 
     def find_page(self, release: str | None) -> str | None:
-        if release is None or self.pages is None:
+        """Return the dashboard URL for ``PRODUCT@VERSION``, or None without a release or a dashboard."""
+        if release is None or self.dashboard is None:
             return None
         product, _, version = release.partition("@")
-        return f"{self.pages}/releases/{product}/{quote(version, safe='')}"
+        return f"{self.dashboard}/releases/{product}/{quote(version, safe='')}"
 
 
 def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
+    """Parse the ``[notifications]`` table. File names in the table are relative to ``directory``."""
     names = [name for name in fields.names() if name != "dashboard" and isinstance(fields.value(name), dict)]
     fields.require_known("dashboard", *names)
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
-    pages = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
-    if pages is not None:
-        _read_address(pages, fields.path("dashboard"))
+    dashboard = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
+    if dashboard is not None:
+        _read_address(dashboard, fields.path("dashboard"))
     channels = {name: _read_channel(fields.object(name), directory) for name in names}
-    return NotificationSettings(channels=channels, pages=pages)
+    return NotificationSettings(channels=channels, dashboard=dashboard)
 
 
 def _read_channel(fields: FieldReader, directory: Path) -> Channel:
@@ -62,8 +64,8 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
     kind = fields.choice("kind", ChannelKind)
     try:
         tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None
-    except OSError:  # its text may quote the file
-        raise fields.invalid_field("authorities", "a file with certificates") from None
+    except OSError:  # Omit the error's message, which can quote the file's contents.
+        raise fields.invalid_field("authorities", "a file that contains CA certificates") from None
     client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls)
     if kind is ChannelKind.MAIL:
         return _read_mail(fields, directory, client)
@@ -74,7 +76,7 @@ def _read_channel(fields: FieldReader, directory: Path) -> Channel:
     secrets = find_secrets(_read_secret(fields, "secret_file", directory))
     if secrets is None:
         raise fields.invalid_field(
-            "secret_file", "a file with one or two lines: whsec_ and 24 to 64 bytes in base64"
+            "secret_file", "a file with one or two lines, each whsec_ followed by 24 to 64 bytes in base64"
         )
     url = _read_address(fields.text("url"), fields.path("url"))
     return WebhookChannel(address=url, secrets=secrets, only=only, client=client)
@@ -88,7 +90,7 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
         (fields.text("user"), _read_secret(fields, "password_file", directory)) if "user" in fields else None
     )
     if login and security is SmtpSecurity.PLAIN:
-        raise fields.invalid_field("security", "starttls or tls where there is a password")
+        raise fields.invalid_field("security", "starttls or tls, because a password is configured")
     if login and not "".join(login).isascii():
         raise FormatError(f"{fields.path('user')} and its password must be ASCII")
     people = fields.object("to")
@@ -105,16 +107,16 @@ def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> Emai
 
 def _read_mailbox(fields: FieldReader, name: str) -> str:
     if not ADDRESS.fullmatch(text := fields.text(name)):
-        raise fields.invalid_field(name, "one mail address, without a name")
+        raise fields.invalid_field(name, "one email address, without a display name")
     return text
 
 
 def _read_address(text: str, where: str) -> HttpUrl:
-    """Never quote it: that of a chat is its secret."""
+    """Parse a URL. The error never quotes the URL, because a Slack webhook URL is a secret."""
     try:
         return read_http_address(text)
     except ValueError:
-        raise FormatError(f"{where} must be an address with http or https, and without a user") from None
+        raise FormatError(f"{where} must be an http or https URL without a user name") from None
 
 
 def _read_secret(fields: FieldReader, name: str, directory: Path) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Slack, and webhooks: CloudEvents 1.0, signed as Standard Webhooks says."""
+"""Sends notifications to Slack, and to webhooks as CloudEvents 1.0 with Standard Webhooks signatures."""
 
 import hmac
 import json
@@ -17,14 +17,14 @@ from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.notifications.notification import DeliveryError, Message
 
 MAX_SECRETS: Final = 2
-"""While one replaces the other, each signs."""
-_SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - a prefix, no secret
+"""Two secrets are allowed during a rotation, and each message is then signed with both."""
+_SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - this is only a prefix, not a secret
 _SECRET_BYTES: Final = range(24, 65)
 _TOO_MANY_REQUESTS: Final = 429
 
 
 class _Hook(Frozen):
-    """An address that is posted to, for everybody or only for some."""
+    """A URL that receives POST requests for the people named in ``only``, or for everyone if that is None."""
 
     address: HttpUrl
     only: frozenset[str] | None
@@ -39,18 +39,18 @@ class _Hook(Frozen):
 
 
 class SlackChannel(_Hook):
-    """A chat, whose address is its secret.  It gets no button: people decide where their key is."""
+    """A Slack incoming webhook. Messages have no approval buttons, because approving requires a key."""
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [tuple(names)] if names else []
 
-    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - a chat has its own clock
+    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - Slack adds the timestamp
         text = f"{message.subject}\nFor {names_text(message.to)}: {message.notification.paragraphs[0]}"
         marked = [f"<{_escape(message.link)}>"] if message.link else []
         marked += [f"`{_escape(message.command)}`"] if message.command else []
         texts = [
             {"type": "plain_text", "text": _escape(text), "emoji": False},
-            *({"type": "mrkdwn", "text": each, "verbatim": True} for each in marked),
+            *({"type": "mrkdwn", "text": markup, "verbatim": True} for markup in marked),
         ]
         card = {
             "text": _escape(message.subject),
@@ -62,7 +62,7 @@ class SlackChannel(_Hook):
 
 
 class WebhookChannel(_Hook):
-    """A program, which gets one event for each recipient."""
+    """A webhook that receives one signed event for each recipient."""
 
     secrets: Hidden[tuple[bytes, ...]]
 
@@ -85,7 +85,7 @@ class WebhookChannel(_Hook):
 
 
 def find_secrets(text: str) -> tuple[bytes, ...] | None:
-    """Return those of a file, if it has nothing else."""
+    """Parse the contents of a secret file. Return None unless it has only one or two valid secrets."""
     lines = text.split()
     try:
         keys = tuple(b64decode(line.removeprefix(_SECRET_PREFIX), validate=True) for line in lines)
@@ -120,15 +120,15 @@ def _write_event(message: Message) -> bytes:
 
 
 def _escape(text: str) -> str:
-    """So that no text becomes a link or a mention."""
+    """Escape text so that Slack does not interpret it as a link or a mention."""
     return escape(text, quote=False)
 
 
 def _post(client: HttpClient, url: HttpUrl, body: bytes, headers: Mapping[str, str]) -> None:
-    """Only the status is read, and no redirect is followed."""
+    """Send a POST request and check its status. The response body is ignored, and so are redirects."""
     try:
         status = client.call("POST", url, {"User-Agent": "quorumseal", **headers}, body).status
     except HttpRequestError as error:
-        raise DeliveryError(f"{url.host} gives no answer ({error})", is_down=True) from None
+        raise DeliveryError(f"{url.host} did not respond ({error})", is_down=True) from None
     if status // 100 != 2:
-        raise DeliveryError(f"{url.host} answers with status {status}", is_down=status == _TOO_MANY_REQUESTS)
+        raise DeliveryError(f"{url.host} returned HTTP status {status}", is_down=status == _TOO_MANY_REQUESTS)

@@ -20,9 +20,9 @@ from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Evidence, Report
 from quorumseal.rules.state import LogState
 from quorumseal.wire.transport import PublishedRelease
-from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app
-from quorumseal_addons.dashboard.web.server import PagesServer
+from quorumseal_addons.dashboard.web.server import DashboardServer
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import POLICY
 from tests.harness.org_with_findings import BUILT, OrgWithFindings
@@ -67,7 +67,7 @@ class FakeHost:
         yield self.org.state, self.org.store
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        return {each: self.org.attachments[each] for each in self.org.attachments.keys() & digests}
+        return {digest: self.org.attachments[digest] for digest in self.org.attachments.keys() & digests}
 
     def published(self, request: str) -> PublishedRelease:
         bundle = self.org.bundle(load_case(self.org.store, request).request)
@@ -95,7 +95,7 @@ class DashboardHarness:
     def get(self, path: str, method: str = "GET", **headers: str) -> PageResponse:
         with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
             connection.request(
-                method, path, headers={name.replace("_", "-"): each for name, each in headers.items()}
+                method, path, headers={name.replace("_", "-"): value for name, value in headers.items()}
             )
             answer = connection.getresponse()
             return PageResponse(answer.status, answer.headers, answer.read().decode())
@@ -103,8 +103,8 @@ class DashboardHarness:
 
 @contextmanager
 def showing(org: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
-    app = make_app(cast(SubscriberHost, FakeHost(org)), PagesSettings(**settings))
-    with closing(PagesServer("127.0.0.1:0", app)) as server:
+    app = make_app(cast(SubscriberHost, FakeHost(org)), DashboardSettings(**settings))
+    with closing(DashboardServer("127.0.0.1:0", app)) as server:
         server.start()
         yield DashboardHarness(server.port)
 

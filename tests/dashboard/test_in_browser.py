@@ -23,10 +23,10 @@ AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
 VIOLATIONS = """async () => {
   const runOnly = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
   const found = await axe.run(document, {runOnly, resultTypes: ["violations"]});
-  return found.violations.map((each) => `${each.id}: ${each.nodes[0].html}`);
+  return found.violations.map((violation) => `${violation.id}: ${violation.nodes[0].html}`);
 }"""
 OVERFLOWS = """() => [document.documentElement, ...document.querySelectorAll(".card")]
-  .some((each) => each.scrollWidth > each.clientWidth)"""
+  .some((element) => element.scrollWidth > element.clientWidth)"""
 
 
 @pytest.fixture(scope="module")

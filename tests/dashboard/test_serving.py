@@ -15,7 +15,7 @@ from starlette.responses import PlainTextResponse
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal_addons.dashboard import service
-from quorumseal_addons.dashboard.settings import PagesSettings, read_pages_settings
+from quorumseal_addons.dashboard.settings import DashboardSettings, read_dashboard_settings
 from quorumseal_addons.dashboard.web import server
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
 from quorumseal_addons.dashboard.web.security_middleware import HEADERS
@@ -24,9 +24,9 @@ from tests.dashboard.harness import DashboardHarness, FakeHost
 PROXY = 'url = "https://audit.acme.example"\n'
 
 
-def settings_of(text: str, directory: Path) -> PagesSettings | None:
+def settings_of(text: str, directory: Path) -> DashboardSettings | None:
     (file := directory / "coordinator.toml").write_text(text)
-    return read_pages_settings(file)
+    return read_dashboard_settings(file)
 
 
 @pytest.mark.parametrize(
@@ -153,7 +153,7 @@ def test_who_sends_byte_by_byte_or_takes_no_answers_loses_the_connection(
             await PlainTextResponse("x" * (1 << 20))(scope, receive, send)
 
     monkeypatch.setattr(server, "MAX_REQUEST_SECONDS", 0.3)
-    with closing(server.PagesServer("127.0.0.1:0", answer)) as pages:
+    with closing(server.DashboardServer("127.0.0.1:0", answer)) as pages:
         pages.start()
         with socket.create_connection(("127.0.0.1", pages.port)) as caller, suppress(ConnectionError):
             while not threading.Event().wait(0.02):  # else the test's own timeout ends it
@@ -164,18 +164,18 @@ def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Pat
     path, app = tmp_path / "pages.sock", PlainTextResponse("")
     with socket.socket(socket.AF_UNIX) as killed:
         killed.bind(str(path))
-    with closing(server.PagesServer(str(path), app)) as pages:
+    with closing(server.DashboardServer(str(path), app)) as pages:
         pages._socket.listen()
         assert stat.S_IMODE(path.stat().st_mode) == 0o660
         with pytest.raises(UserFacingError, match="in use"):
-            server.PagesServer(str(path), app)
+            server.DashboardServer(str(path), app)
     assert not path.exists()
 
 
 def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> None:
     (path := tmp_path / "coordinator.db").write_text("the log")
     with pytest.raises(UserFacingError, match="in use"):
-        server.PagesServer(str(path), PlainTextResponse(""))
+        server.DashboardServer(str(path), PlainTextResponse(""))
     assert path.read_text() == "the log"
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the coordinator tells the approval page, and takes from it.  Each function blocks."""
+"""Implements the coordinator's API for the approval page. These functions block, so they run in threads."""
 
 from typing import Annotated, Final, TypeAlias
 
@@ -29,8 +29,8 @@ from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.wire.messages import read_object
 
 NOT_ASKED: Final = "phone.not_asked"
-"""Also for a request that is unknown: a stranger learns nothing."""
-_STANDINGS: Final = {
+"""The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
+_STATUS_BY_VALIDITY: Final = {
     Validity.GOOD: "published",
     Validity.PROVISIONAL: "published",
     Validity.AWAITS_WITNESS: "approved",
@@ -46,32 +46,38 @@ Answer: TypeAlias = dict[str, JsonValue]
 
 
 class SignedSubmission(JsonObject):
-    """What the page sends."""
+    """The body of a POST request from the approval page: a signed envelope and its attachments."""
 
     envelope: Envelope
     attachments: Annotated[tuple[Base64, ...], Bounds(0, 2)]
 
 
 def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
-    """Return signed bytes, which the page checks, and how it stands, which is the coordinator's word.
+    """Return a request's signed documents, which the page verifies, and its status, which the page cannot.
 
-    Only the links of messages have the digest of an open request.  Bundles make it public, so after the end
-    no attachment is given out.
+    The request's digest acts as an access token, because only notification links contain the digest of an
+    open request. A published bundle reveals the digest, so attachments are not returned after a request ends.
+
+    Args:
+        host: The coordinator.
+        page: The origin of the approval page.
+        request: The digest of the request.
+        name: The approver, who must have an unblocked passkey for that origin.
     """
     with host.log() as (state, history):
-        ceremony_state = _find_case(request, state, history)
+        ceremony_state = _find_ceremony(request, state, history)
         keys = (
             key
             for signer in ceremony_state.ceremony.policy.signers
             if signer.name == name
             for key in signer.keys
         )
-        require(any(_is_of(page, key, state) for key in keys), NOT_ASKED)
-        cases = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
-        records = record_requests(cases, {}, state, history, AttachmentSet({}), at=host.now())
+        require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
+        ceremonies = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
+        records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony_state.request.policy).signed
-        standing = "open" if record.is_open else _ending_of(ceremony_state, host, state, history)
+        status = "open" if record.is_open else _final_status_of(ceremony_state, host, state, history)
     attachments = host.attachments(digests_to_read([ceremony_state])) if record.is_open else {}
     decisions = (
         read_body(logged.entry, Envelope).to_json()
@@ -84,7 +90,7 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         "request": read_body(ceremony_state.chain[0].entry, Envelope).to_json(),
         "decisions": [*decisions],
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
-        "state": standing,
+        "state": status,
         "until": instant_text(record.commits_at or record.deadline),
         "ratifies": record.ratifies,
         "missing": record.missing,
@@ -102,8 +108,8 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     envelope = sent.envelope
     with host.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
-        require(any(_is_of(page, signer.key, state) for signer in signers), NOT_ASKED)
-        ceremony_state = _find_case(find_decided_request(envelope.payload) or "", state, history)
+        require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NOT_ASKED)
+        ceremony_state = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
     if not ceremony_state.has_decision(digest_of(envelope.payload)):
         require(ceremony_state.ending is None, "ceremony.ended", release=ceremony_state.release)
         host.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
@@ -111,20 +117,21 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
 
 
 def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
-    """So that a link that is over makes no passkey."""
+    """Raise an error if an invitation is no longer valid, so that the page creates no useless passkey."""
     host.check_invitation(key_id)
     return {}
 
 
 def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
+    """Submit the enrollment of a new passkey, which must also be signed with the key of an invitation."""
     require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
     envelope = _read_signed(body).envelope
     enrollment = open_enrollment(envelope)
     require(enrollment.agent_key is None, "enrollment.keys")
     try:
-        host.check_invitation(enrollment.voucher.id)  # no stranger gets as far as the writer
+        host.check_invitation(enrollment.voucher.id)  # Uninvited callers must not reach the log writer.
     except QuorumsealError as error:
-        if error.code != "invitation.used":  # perhaps by this very passkey, and the answer was lost
+        if error.code != "invitation.used":  # The same passkey may be retrying after a lost response.
             raise
     host.enroll(envelope)
     return {}
@@ -140,18 +147,22 @@ def _read_signed(body: bytes) -> SignedSubmission:
     return read_object(body, SignedSubmission)
 
 
-def _find_case(request: str, state: LogState, history: LogHistory) -> CeremonyState:
+def _find_ceremony(request: str, state: LogState, history: LogHistory) -> CeremonyState:
     require(bool(history.find(index_keys.ceremony(request), newest=1)), NOT_ASKED)
     return get_ceremony_state(request, state, history)
 
 
-def _is_of(page: str, key: Key, state: LogState) -> bool:
+def _is_passkey_for(page: str, key: Key, state: LogState) -> bool:
     return key.is_passkey and key.application == page and key.id not in state.blocked
 
 
-def _ending_of(ceremony_state: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+def _final_status_of(
+    ceremony_state: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory
+) -> str:
     if not ceremony_state.is_committed:
         return "ended"
     if not ceremony_state.request.action.releases:
         return "stopping"
-    return _STANDINGS.get(standing_of(ceremony_state, state, history, at=host.now()).condition, "stopped")
+    return _STATUS_BY_VALIDITY.get(
+        standing_of(ceremony_state, state, history, at=host.now()).condition, "stopped"
+    )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``coordinator invite NAME --phone`` shows: a link to the approval page, also as a QR code."""
+"""Prints the result of ``coordinator invite NAME --phone``: a link to the approval page, and its QR code."""
 
 import sys
 from base64 import urlsafe_b64encode
@@ -14,57 +14,60 @@ from quorumseal.proofs.signatures.authenticators import is_page_origin
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.invitations import Invitation
-from quorumseal_addons.dashboard.settings import read_pages_settings
+from quorumseal_addons.dashboard.settings import read_dashboard_settings
 
 _QUIET_MODULES: Final = 2
-"""The empty edge of a code: four belong there, and phones need one or two."""
+"""The width of the QR code's blank border. The standard requires 4, but phones need only 1 or 2."""
 _BLACK_ON_WHITE: Final = "\x1b[30;107m{}\x1b[0m"
-"""On a dark terminal the code would be a negative, which some phones cannot read."""
+"""Explicit colors, because a dark terminal would invert the QR code, and some phones cannot read that."""
 
 
 def read_page(settings_file: Path) -> str:
-    settings = read_pages_settings(settings_file)
+    """Return the origin of the configured approval page, or raise ``UserFacingError`` if there is none."""
+    settings = read_dashboard_settings(settings_file)
     if settings is None or not is_page_origin(settings.approval_page):
         raise UserFacingError(
             "usage.settings",
-            "Phones need an approval page, and [dashboard] in coordinator.toml names none",
-            'Publish one, and add approval_page = "https://HOST" there:',
+            "Cannot invite a phone user because [dashboard] in coordinator.toml has no valid approval_page",
+            'Publish the approval page, and add approval_page = "https://HOST". For instructions, run:',
             command="quorumseal approval-page --help",
         )
     return settings.approval_page
 
 
 def link_of(invitation: Invitation, page: str) -> str:
-    """Browsers send nothing after ``#``, so the page's host does not log the code."""
+    """Return the invitation link. Its secret is in the URL fragment, which browsers send to no server."""
     code = urlsafe_b64encode(invitation.code).decode().rstrip("=")
     return f"{page}/#join/{invitation.organisation}/{invitation.name}/{code}"
 
 
 def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None:
+    """Print the invitation link and the steps that the operator and the administrators must take next."""
     link, name = link_of(invitation, page), invitation.name
     if as_json:
         print_json({"done": True, "invitation": link})
         return
     screen = Screen(sys.stdout)
-    screen.say(Severity.FACT, f"{name} is invited to {invitation.organisation}, with a phone.")
-    screen.line(f"This link is secret, and works once. Send it by a way that only {name} reads.")
+    screen.say(Severity.FACT, f"Created an invitation for {name} to join {invitation.organisation} by phone.")
+    screen.line(f"Send this link to {name} privately. It is secret and works only once.")
     screen.command("", link)
     if sys.stdout.isatty():
         sys.stdout.writelines(_BLACK_ON_WHITE.format(row) + "\n" for row in _qr_rows(link))
     screen.say(
         Severity.WARNING,
-        "A phone is no witness: what it approves last is published once an agent runs. For nights, keep one"
-        " running on a server that you, the operator, do not control.",
+        "A phone cannot act as a witness, so a bundle is published only after a witness's agent comes online."
+        " To avoid delays, run such an agent on a server that you, the operator, do not control.",
     )
-    screen.line(f"Only a message leads {name} to a release: add {name} under [notifications], and restart.")
-    screen.line(f"{name} then reads a code to a member of the root, who runs:")
+    screen.line(f"{name} needs notifications to receive approval links. If {name} is not yet listed under")
+    screen.line("[notifications] in coordinator.toml, add them and restart the coordinator.")
+    screen.line(f"After joining, {name} reads a key fingerprint to a policy administrator, who then runs:")
     screen.command("", f"quorumseal policy edit --add {name}=ROLE")
 
 
 def _qr_rows(text: str) -> Iterator[str]:
-    """Yield two rows of the code in each line."""
+    """Yield the lines of a QR code. Each line of text represents two rows of the code."""
     code = segno.make(text, error="l", boost_error=False, micro=False)
     rows = [[*row] for row in code.matrix_iter(border=_QUIET_MODULES)]
-    rows.append([0] * len(rows[0]))  # their number is odd
+    rows.append([0] * len(rows[0]))  # A QR code has an odd number of rows, so pad it to an even number.
     for upper, lower in zip(rows[::2], rows[1::2], strict=True):
         yield "".join(" ▄▀█"[2 * above + below] for above, below in zip(upper, lower, strict=True))

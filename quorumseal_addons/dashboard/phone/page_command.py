@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal approval-page``."""
+"""The ``quorumseal approval-page`` command, which writes the approval page to standard output."""
 
 import sys
 from argparse import ArgumentParser, ArgumentTypeError
@@ -13,10 +13,12 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal_addons.dashboard.phone.page_file import is_coordinator_origin, write_page
 
 ABOUT: Final = """\
-Write the page on which people with a passkey join and decide, as one file.
+Generate the web page on which people join and approve requests with a passkey.
+The page is a single HTML file, which is written to standard output.
 
-Its host chooses what they see before they sign. So put it where the operator
-of the coordinator cannot write, and two people review each change."""
+Whoever hosts the page controls what approvers see before they sign. Host it
+where the coordinator's operator cannot modify it, and require two people to
+review each change."""
 
 
 class Options(CommandOptions):
@@ -26,29 +28,32 @@ class Options(CommandOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
+    """Add the command's arguments to its parser."""
     parser.add_argument(
-        "url", metavar="URL", type=_read_origin, help="url in [dashboard] of coordinator.toml"
+        "url", metavar="URL", type=_read_origin, help="the url setting under [dashboard] in coordinator.toml"
     )
 
 
 def run(options: Options) -> int:
+    """Write the page to standard output, and instructions for hosting it to standard error."""
     page = write_page(options.url)
     if options.json:
         print_json({"done": True, "digest": digest_of(page), "page": page.decode()})
         return ExitCode.DONE
     if sys.stdout.isatty():
         command = f"quorumseal approval-page {options.url} > index.html"
-        raise UserFacingError("usage.arguments", "The page is a file", "Write it to one:", command=command)
-    sys.stdout.buffer.write(page)  # the same bytes in every locale
+        reason = "Cannot write the approval page to a terminal"
+        raise UserFacingError("usage.arguments", reason, "Redirect the output to a file:", command=command)
+    sys.stdout.buffer.write(page)  # Write bytes, so that the file does not depend on the locale.
     sys.stdout.buffer.flush()
     screen = Screen(sys.stderr)
-    screen.say(Severity.FACT, f"The page is written. It calls only {options.url}.")
-    screen.add("Serve it as / of a host name of its own, where the operator cannot write.")
-    screen.add('The operator then adds approval_page = "https://HOST" to [dashboard].')
+    screen.say(Severity.FACT, f"Generated the approval page. It can connect only to {options.url}.")
+    screen.add("Serve it at the path / of a separate host that the coordinator's operator cannot modify.")
+    screen.add('Then ask the operator to add approval_page = "https://HOST" under [dashboard].')
     return ExitCode.DONE
 
 
 def _read_origin(text: str) -> str:
     if not is_coordinator_origin(origin := text.lower().removesuffix("/")):
-        raise ArgumentTypeError("write it like https://releases.acme.example, without a path")
+        raise ArgumentTypeError("expected a URL without a path, such as https://releases.acme.example")
     return origin

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The approval page as one file.  It differs between teams only in the address of their coordinator."""
+"""Builds the approval page as one HTML file. Only the coordinator's URL differs between organizations."""
 
 import re
 from base64 import b64encode
@@ -16,21 +16,27 @@ _COORDINATOR: Final = re.compile(rb'<meta name="coordinator" content="([!#-~]+)"
 
 
 def is_coordinator_origin(text: str) -> bool:
-    """To try it on one machine, the page takes the name localhost, and the coordinator its number."""
+    """Return whether text is a valid origin for a coordinator.
+
+    For local testing, the coordinator can use ``http://127.0.0.1:PORT`` while the page uses ``localhost``.
+    """
     return is_page_origin(text.replace("http://127.0.0.1:", "http://localhost:"))
 
 
 def write_page(coordinator: str) -> bytes:
-    """Return a page that can call this origin alone, so no link can lead a rejection elsewhere."""
+    """Return the approval page for the coordinator at the given origin.
+
+    The page can connect only to that origin, so a crafted link cannot divert a rejection to another server.
+    """
     if not is_coordinator_origin(coordinator):
-        raise ValueError("a coordinator's pages have an origin such as https://releases.acme.example")
+        raise ValueError("the coordinator's URL must be an origin such as https://releases.acme.example")
     script, style = "\n".join(_read(f"{name}.js") for name in _SCRIPTS), _read("phone.css")
     parts = {"script": script, "script_hash": _hash(script), "style": style, "style_hash": _hash(style)}
     return Template(_read("frame.html")).substitute(parts, coordinator=coordinator).encode()
 
 
 def is_our_page(page: bytes) -> bool:
-    """Whether this version would write these very bytes, for some coordinator."""
+    """Return whether a page is exactly what this version generates for the coordinator that it names."""
     named = found[1].decode() if (found := _COORDINATOR.search(page)) else ""
     return is_coordinator_origin(named) and page == write_page(named)
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An agent's service: once a day it compares each approval page that the policy names with its own.
+"""An agent service that checks about once a day that the hosted approval pages have not been modified.
 
-This finds a page that was changed for all, and none that is shown to one person only.
+A modified page could trick approvers into signing a request that they have not seen. This check detects a
+page that is modified for all visitors. It cannot detect a modified page that is served to only one person.
 """
 
 import secrets
@@ -17,32 +18,37 @@ _ADD_ON: Final = "approval page"
 _HOUR: Final = 3600
 _MAX_PAGE_BYTES: Final = 1 << 20
 _MAX_SECONDS: Final = 10
-_LEADING_HEADERS: Final = frozenset({"location", "refresh"})
-"""They let a browser show another page than the one in the answer."""
+_REDIRECT_HEADERS: Final = frozenset({"location", "refresh"})
+"""HTTP headers that can redirect a browser to a page other than the one that was checked."""
 
 
 def serve(host: AddOnHost, stop: threading.Event) -> None:
+    """Check the pages until ``stop`` is set: daily after a successful check, and hourly otherwise."""
     while not stop.is_set():
         pause = _HOUR
         with reporting(host, _ADD_ON):
             if compare_pages(host):
-                pause = 20 * _HOUR + secrets.randbelow(8 * _HOUR)  # so a page's owner cannot foresee it
+                pause = 20 * _HOUR + secrets.randbelow(8 * _HOUR)  # The page's host must not predict this.
         stop.wait(pause)
 
 
 def compare_pages(host: AddOnHost) -> bool:
-    """Report each page that is not ours; return whether there are pages, and all are ours."""
+    """Check the approval page of each passkey in the policy, and report pages that differ or are unreachable.
+
+    Returns:
+        True if the policy uses at least one approval page and all pages passed the check.
+    """
     people: dict[str, list[str]] = {}
-    with suppress(QuorumsealError), host.log() as (state, _):  # the agent itself says why it has no log
+    with suppress(QuorumsealError), host.log() as (state, _):  # The agent reports an unavailable log itself.
         for signer in state.policy.signers:
             for page in {key.application or "" for key in signer.keys if key.is_passkey}:
                 people.setdefault(page, []).append(signer.name)
-    right = 0
+    passed = 0
     for page, names in people.items():
         with reporting(host, _ADD_ON, names_text(names)):
             _check_page(page)
-            right += 1
-    return 0 < right == len(people)
+            passed += 1
+    return 0 < passed == len(people)
 
 
 def _check_page(page: str) -> None:
@@ -51,18 +57,18 @@ def _check_page(page: str) -> None:
 
     client, body = HttpClient(seconds=_MAX_SECONDS), bytearray()
     try:
-        with client.open("GET", read_http_address(f"{page}/"), {}) as (response, pieces):
-            for piece in pieces:
-                body += piece
+        with client.open("GET", read_http_address(f"{page}/"), {}) as (response, chunks):
+            for chunk in chunks:
+                body += chunk
                 if len(body) > _MAX_PAGE_BYTES:
                     break
     except HttpRequestError as error:
-        reason = f"{page} was not compared: {error}"
-        raise UserFacingError("phone.page", reason, "Let this machine reach it.") from None
-    if not is_our_page(bytes(body)) or not _LEADING_HEADERS.isdisjoint(response.headers):
+        reason = f"{page} could not be checked: {error}"
+        raise UserFacingError("phone.page", reason, "Make sure that this computer can reach it.") from None
+    if not is_our_page(bytes(body)) or not _REDIRECT_HEADERS.isdisjoint(response.headers):
         raise UserFacingError(
             "phone.page",
-            f"{page} shows another page than this version writes, so it could deceive them",
-            "Call its publisher, and until you know why, trust no approval by passkey. After an upgrade,"
-            " they publish it anew with approval-page.",
+            f"{page} differs from the page that this version generates, so it could deceive approvers",
+            "Contact whoever hosts the page, and do not trust passkey approvals until you know the cause."
+            ' After an upgrade, the page must be regenerated with "quorumseal approval-page".',
         )

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The addresses that the approval page calls, from another origin.
+"""Defines the HTTP endpoints that the approval page calls from its own origin.
 
-No cookie and no sign-in counts here: a signature says who decides or joins.  So another page in a victim's
-browser can do no more than its owner could from any computer.
+These endpoints do not use cookies or sessions. A signature identifies the person who approves, rejects, or
+joins, so cross-site request forgery (CSRF) gives an attacker none of the victim's authority.
 """
 
 import asyncio
@@ -22,22 +22,23 @@ from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.passkeys import PasskeyHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal_addons.dashboard.phone import handlers
-from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
 
 MAX_BODY_BYTES: Final = 1 << 20
-"""The largest approval with its findings and reason, in base64."""
+"""Enough for the largest possible approval, including its findings and reason, in base64."""
 MAX_BODY_SECONDS: Final = 15.0
-_WORTH_ANOTHER_TRY: Final = (BUSY, "coordinator.", "storage.", "limit.")
+_TRANSIENT_CODE_PREFIXES: Final = (BUSY, "coordinator.", "storage.", "limit.")
 
-_Work: TypeAlias = Callable[[Mapping[str, str], bytes], handlers.Answer]
+_Handler: TypeAlias = Callable[[Mapping[str, str], bytes], handlers.Answer]
 
 
-def routes(outlet_host: SubscriberHost, settings: PagesSettings, threads: RenderPool) -> list[Route]:
+def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
+    """Return the routes under ``/phone/``, or an empty list if no approval page is configured."""
     if not (page := settings.approval_page):
         return []
-    host = cast("PasskeyHost", outlet_host)  # every coordinator is one
-    works: dict[tuple[str, str], _Work] = {
+    host = cast("PasskeyHost", subscriber_host)  # The coordinator's host object implements both protocols.
+    endpoints: dict[tuple[str, str], _Handler] = {
         ("GET", "requests/{digest}/{name}"): lambda path, _: handlers.read_request(
             host, page, f"sha256:{path['digest']}", path["name"]
         ),
@@ -47,31 +48,37 @@ def routes(outlet_host: SubscriberHost, settings: PagesSettings, threads: Render
         ),
         ("POST", "enrollments"): lambda _, body: handlers.take_enrollment(host, body),
     }
-    shared = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
+    cors = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
     return [
         Route(
-            f"/phone/{path}", _answer(work, page, threads), methods=[method, "OPTIONS"], middleware=[shared]
+            f"/phone/{path}",
+            _make_endpoint(handler, page, threads),
+            methods=[method, "OPTIONS"],
+            middleware=[cors],
         )
-        for (method, path), work in works.items()
+        for (method, path), handler in endpoints.items()
     ]
 
 
-def _answer(work: _Work, page: str, threads: RenderPool) -> Callable[[Request], Awaitable[Response]]:
+def _make_endpoint(
+    handler: _Handler, page: str, threads: RenderPool
+) -> Callable[[Request], Awaitable[Response]]:
     async def answer(request: Request) -> Response:
         try:
-            # A victim's browser may reach a coordinator that another page's owner cannot.
+            # Without this check, a malicious site could reach an internal coordinator via a victim's browser.
             require(request.headers.get("origin") == page, "phone.other_page")
-            # The body comes before a thread is taken, or half-sent ones would stop all phones.
+            # Read the body before taking a thread. Otherwise, slow uploads could occupy all the threads.
             body = await _read_body(request)
-            return JSONResponse(await threads.run(partial(work, request.path_params, body)))
+            return JSONResponse(await threads.run(partial(handler, request.path_params, body)))
         except QuorumsealError as error:
-            is_passing = error.code.startswith(_WORTH_ANOTHER_TRY)
-            status = HTTPStatus.SERVICE_UNAVAILABLE if is_passing else HTTPStatus.BAD_REQUEST
+            is_transient = error.code.startswith(_TRANSIENT_CODE_PREFIXES)
+            status = HTTPStatus.SERVICE_UNAVAILABLE if is_transient else HTTPStatus.BAD_REQUEST
             return JSONResponse({"code": error.code}, status)
-        except (TimeoutError, ClientDisconnect, asyncio.CancelledError):  # callers must not fill the log
+        except (TimeoutError, ClientDisconnect, asyncio.CancelledError):
+            # These errors are not logged, because anyone could cause them to flood the application log.
             return JSONResponse({"code": BUSY}, HTTPStatus.SERVICE_UNAVAILABLE)
         except Exception:
-            logging.getLogger("dashboard").exception("The approval page got no answer")
+            logging.getLogger("dashboard").exception("Failed to handle a request from the approval page")
             return JSONResponse({"code": "dashboard.broken"}, HTTPStatus.INTERNAL_SERVER_ERROR)
 
     return answer
@@ -80,7 +87,7 @@ def _answer(work: _Work, page: str, threads: RenderPool) -> Callable[[Request], 
 async def _read_body(request: Request) -> bytes:
     body = bytearray()
     async with asyncio.timeout(MAX_BODY_SECONDS):
-        async for piece in request.stream():
-            body += piece
+        async for chunk in request.stream():
+            body += chunk
             require(len(body) <= MAX_BODY_BYTES, handlers.TOO_LARGE)
     return bytes(body)

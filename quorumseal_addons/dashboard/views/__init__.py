@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the templates show, worked out from records and policies.  Nothing here reads a clock or a file.
+"""Converts release records and policies into the values that the templates display.
 
-``row`` is a release in a list, ``release`` its page, and ``totals`` stand above a list.
-``organisation`` has people and rules, and ``notes`` what an auditor wants explained.
+``row`` summarizes a release for a list, and ``totals`` computes the statistics and the chart above that
+list. ``release`` prepares the page of a single release, ``organization`` the page of people and rules, and
+``audit_notes`` the exceptions on the audit page. None of these modules reads the clock or any file.
 """

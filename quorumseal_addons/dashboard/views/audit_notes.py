@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an auditor wants explained.  A pack brings the audit's own notes; these are the coordinator's word."""
+"""Lists the exceptions, which are permitted departures from the normal process, for the audit page.
+
+The coordinator computes these notes, so they are not an independent check. The pages of an audit pack show
+the results of the auditor's own checks instead.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
@@ -15,8 +19,8 @@ from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal_addons.dashboard.views.row import ReleaseRow, row_of, signers_of
 
 _HEADINGS: Final = (
-    "Break-glass",
-    "Approved despite warnings",
+    "Break-glass releases",
+    "Approved with warnings",
     "Waivers and lifts",
     "Approved after a rejection",
     "Holds and revocations",
@@ -24,7 +28,10 @@ _HEADINGS: Final = (
 
 
 class AuditNote(Frozen):
-    """``says`` and ``details`` are our words, ``wrote`` is somebody else's."""
+    """One entry in a list of exceptions or policy changes.
+
+    Quorumseal generates ``says`` and ``details``. ``wrote`` contains untrusted text from a signer.
+    """
 
     at: datetime
     mark: Severity
@@ -37,7 +44,7 @@ class AuditNote(Frozen):
 def note_exceptions(
     records: Iterable[ReleaseRecord], has: Callable[[datetime], bool]
 ) -> dict[str, list[AuditNote]]:
-    """Return by heading what was out of the ordinary in the requests that were approved in a period."""
+    """Return the exceptions by heading, for the requests whose approval time satisfies ``has``."""
     notes: dict[str, list[AuditNote]] = {heading: [] for heading in _HEADINGS}
     for record in records:
         for request in record.requests:
@@ -54,40 +61,32 @@ def note_exceptions(
 def _exceptions(
     record: ReleaseRecord, request: RequestRecord
 ) -> Iterator[tuple[str, Severity, str, tuple[str, ...]]]:
-    by, why = names_text(signers_of(request)), (request.reason,) if request.reason else ()
+    approvers, reason = names_text(signers_of(request)), (request.reason,) if request.reason else ()
     earlier = record.requests[: record.requests.index(request)]
     if request.action is Action.BREAK_GLASS:
-        owes = any(step.do is PendingAction.REPORT and step.request == request.digest for step in record.next)
-        ratified = "not ratified" if record.verdict.break_glass else "ratified since"
-        says = f"Released by {by}; {ratified}; {'no report yet' if owes else 'reported on'}"
-        yield "Break-glass", Severity.WARNING, says, why
-    if not request.action.releases:
-        verb = "Held" if request.action is Action.HOLD else "Revoked"
-        yield "Holds and revocations", Severity.WARNING, f"{verb} by {by}", why
-    if warned := [
-        counted_approval
-        for role in request.seats
-        for counted_approval in role.signed
-        if counted_approval.despite
-    ]:
-        found = [shared.finding for shared in request.findings if shared.finding.is_warning]
-        alike: dict[int, list[str]] = {}
-        for each in sorted(warned, key=lambda approval: approval.who):
-            alike.setdefault(len(each.despite), []).append(each.who)
-        (who, what), *others = (
-            (names_text(names), count_text(count, "warning")) for count, names in alike.items()
+        is_due = any(
+            step.do is PendingAction.REPORT and step.request == request.digest for step in record.next
         )
-        says = f"{who} approved the {request.kind} despite {what}"
-        says += "".join(f"; {who} despite {what}" for who, what in others)
-        yield "Approved despite warnings", found[0].mark, says, tuple(finding.says for finding in found)
+        ratified = "not ratified" if record.verdict.break_glass else "later ratified"
+        says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
+        yield "Break-glass releases", Severity.WARNING, says, reason
+    if not request.action.releases:
+        verb = "Put on hold" if request.action is Action.HOLD else "Revoked"
+        yield "Holds and revocations", Severity.WARNING, f"{verb} by {approvers}", reason
+    if warned := [approval for role in request.seats for approval in role.signed if approval.despite]:
+        found = [shared.finding for shared in request.findings if shared.finding.is_warning]
+        by_count: dict[int, list[str]] = {}
+        for approval in sorted(warned, key=lambda approval: approval.who):
+            by_count.setdefault(len(approval.despite), []).append(approval.who)
+        (who, warnings), *others = (
+            (names_text(names), count_text(count, "warning")) for count, names in by_count.items()
+        )
+        says = f"{who} approved the {request.noun} and accepted {warnings}"
+        says += "".join(f"; {who} accepted {warnings}" for who, warnings in others)
+        yield "Approved with warnings", found[0].mark, says, tuple(finding.says for finding in found)
     for says in exceptions_of(request):
-        yield "Waivers and lifts", Severity.WARNING, says, why
-    rejected = (
-        request_record
-        for request_record in earlier
-        if request_record.ending is EndReason.REJECTED and request_record.action.releases
-    )
-    if request.action.releases and (
-        noes := sorted({name for request_record in rejected for name in request_record.ended_by})
-    ):
-        yield "Approved after a rejection", Severity.WARNING, f"{names_text(noes)} had rejected it", why
+        yield "Waivers and lifts", Severity.WARNING, says, reason
+    rejected = (other for other in earlier if other.ending is EndReason.REJECTED and other.action.releases)
+    if request.action.releases and (names := sorted({name for other in rejected for name in other.ended_by})):
+        says = f"{names_text(names)} rejected an earlier request for this version"
+        yield "Approved after a rejection", Severity.WARNING, says, reason

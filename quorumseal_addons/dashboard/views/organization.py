@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People and rules, and how they came to be."""
+"""Prepares the page that shows the organization's signers, rules, and policy history."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -22,55 +22,57 @@ MAX_CHANGES: Final = 50
 
 
 class Member(Frozen):
-    """A person or a machine."""
+    """A row in the table of signers, for either a person or a machine signer."""
 
     name: str
     roles: tuple[str, ...]
-    also: tuple[str, ...]
-    held: tuple[tuple[str, bool], ...]
-    """Each key in words, and whether it is blocked."""
+    duties: tuple[str, ...]
+    """Labels for what the signer is apart from their roles, such as ``witness``."""
+    listed_keys: tuple[tuple[str, bool], ...]
+    """A description of each key, and whether that key is blocked."""
 
 
 class OrganizationView:
-    """The policy in force."""
+    """The active policy and its most recent changes."""
 
     def __init__(self, state: LogState, history: LogHistory) -> None:
         self._state, self.expires = state, state.policy.expires
         self.changes = list(note_policies(history))[::-1][:MAX_CHANGES]
 
     def members(self) -> Iterator[Member]:
+        """Yield a row for each signer in the policy."""
         policy = self._state.policy
-        posts = {
-            "machine": {signer.name for signer in policy.signers if signer.machine},
-            "root": {signer.name for signer in self._state.root.signers},
+        duties = {
+            "machine signer": {signer.name for signer in policy.signers if signer.machine},
+            "administrator": {signer.name for signer in self._state.root.signers},
             "witness": {witness_owner(witness.name) for witness in policy.log.witnesses},
         }
         for signer in policy.signers:
             yield Member(
                 name=signer.name,
                 roles=tuple(sorted(signer.roles - {EVERYONE})),
-                also=tuple(post for post, names in posts.items() if signer.name in names),
-                held=tuple((key_text(key), key.id in self._state.blocked) for key in signer.keys),
+                duties=tuple(duty for duty, names in duties.items() if signer.name in names),
+                listed_keys=tuple((key_text(key), key.id in self._state.blocked) for key in signer.keys),
             )
 
     def rules(self) -> Iterator[tuple[str, list[Line]]]:
-        """Yield products with their rules."""
+        """Yield the names of each group of products, together with descriptions of that group's rules."""
         rules = self._state.policy.rules
         for products in dict.fromkeys(rule.products for rule in rules):
-            theirs = (rule for rule in rules if rule.products == products)
-            yield all_of(products), [(str(rule.action), rule_text(rule)) for rule in theirs]
+            matching = (rule for rule in rules if rule.products == products)
+            yield all_of(products), [(str(rule.action), rule_text(rule)) for rule in matching]
 
     def settings(self) -> list[Line]:
+        """Return descriptions of the policy settings that apply to all products."""
         return list(describe_settings(self._state.root, self._state.policy))
 
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
-    """Yield each policy, the oldest first; one that weakens anything is a warning."""
+    """Yield a note for each policy, oldest first. Sensitive changes and new logs are marked as warnings."""
     policies, owners = all_policies(history), owners_in(history)
     first = policies[0]
-    yield AuditNote(
-        at=first.entry.at, mark=Severity.FACT, says=f"{_signers(first)} founded {first.root.organisation}"
-    )
+    created = f"{_signers(first)} created the organization {first.root.organisation}"
+    yield AuditNote(at=first.entry.at, mark=Severity.FACT, says=created)
     for old, new in pairwise(policies):
         found = compare_policies(old.root, old.policy, new.root, new.policy, owners)
         is_new_log = old.policy.log.origin != new.policy.log.origin

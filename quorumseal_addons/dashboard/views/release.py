@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of one release."""
+"""Prepares the page that shows a single release."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -16,12 +16,12 @@ from quorumseal.terminal.summary_line import Viewer, next_commands, request_line
 from quorumseal_addons.dashboard.views.row import badge_of, is_routine
 
 MAX_EVENTS: Final = 100
-"""So that no member can make a page too large to be shown."""
-_ORDINARY: Final = (ReleaseState.WAITING, ReleaseState.PUBLISHED)
+"""Limits the timeline, so that a signer cannot make the page too large to display by adding events."""
+_NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.PUBLISHED)
 
 
 class Banner(Frozen, kw_only=False):
-    """Our words on top of the page."""
+    """A notice at the top of the page. Its text comes from Quorumseal, never from a signer."""
 
     symbol: str
     says: str
@@ -29,34 +29,28 @@ class Banner(Frozen, kw_only=False):
 
 
 class SuggestedCommand(Frozen):
-    """Who should run what."""
+    """A command for the "Next step" section, and the people who should run it."""
 
     who: tuple[str, ...]
     label: str
     command: str
     decides: str | None
-    """The request, if a passkey could answer it too."""
+    """The digest of the request, if this step can also be completed with a passkey."""
 
 
 class ReleaseView:
-    """A record, in the order in which it is read."""
+    """A release record, arranged for the release template."""
 
     def __init__(self, record: ReleaseRecord) -> None:
         self.record, self.main, self.badge = record, record.request(record.main), badge_of(record)
         self.name = f"{record.product}@{record.version}"
-        self.requests = sorted(
-            (
-                request_record
-                for request_record in record.requests
-                if request_record.is_open or request_record is self.main
-            ),
-            key=lambda request: not request.is_open,
-        )
+        shown_requests = (request for request in record.requests if request.is_open or request is self.main)
+        self.requests = sorted(shown_requests, key=lambda request: not request.is_open)
         shown = (finding for request in (self.main, *self.requests) for finding in request.findings)
         self.findings = sorted(dict.fromkeys(shown), key=lambda shared: shared.finding.mark.rank)
-        self.warnings = [finding for finding in record.findings if finding.finding.is_warning]
+        self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
         self.witnesses = list(map(witness_owner, record.witnesses))
-        self.says_not_judged = any(is_routine(finding.finding) for finding in self.findings)
+        self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
         self.events = record.timeline[-MAX_EVENTS:]
         self._found: set[SharedFinding] = {
             finding for request in record.requests for finding in request.findings
@@ -64,38 +58,38 @@ class ReleaseView:
 
     @property
     def warned(self) -> list[str]:
-        """Who has approved the main request despite a warning."""
+        """The names of the people who accepted a warning when they approved the main request."""
         return sorted(
             approval.who for role in self.main.seats for approval in role.signed if approval.despite
         )
 
-    def despite(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
-        """Return the warnings that somebody was shown, the worst first."""
-        theirs = {shared.finding for shared in self._found if who in shared.signed_by}
-        shown = (their for their in theirs if their.is_warning and their.code in codes)
+    def accepted_warnings(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
+        """Return the warnings with the given codes that an approver signed, most severe first."""
+        signed = {shared.finding for shared in self._found if who in shared.signed_by}
+        shown = (finding for finding in signed if finding.is_warning and finding.code in codes)
         return sorted(shown, key=lambda finding: (finding.mark.rank, finding.code, finding.says))
 
     def banners(self) -> Iterator[Banner]:
-        """Yield what is out of the ordinary, but for findings."""
+        """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
         record, verdict = self.record, self.record.verdict
-        if verdict.break_glass or verdict.state not in _ORDINARY:
+        if verdict.break_glass or verdict.state not in _NORMAL_STATES:
             is_provisional = verdict.break_glass and verdict.state is ReleaseState.PUBLISHED
-            more = "It skipped the usual rule. To keep it, the full quorum must ratify it."
+            more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
         for request in self.requests:
             if request.is_open and not request.action.releases:
                 yield Banner("stop", request_line(record, request, Viewer())[1])
-            yield from (Banner(Severity.WARNING, each) for each in exceptions_of(request))
+            yield from (Banner(Severity.WARNING, exception) for exception in exceptions_of(request))
 
     def advice(self) -> Iterator[SuggestedCommand]:
-        """Yield the most pressing first."""
+        """Yield the commands that people should run next, most urgent first."""
         for step in reversed(self.record.next):
             if step.do is PendingAction.WITNESS:
-                label, command = "let your agent witness it:", f"quorumseal wait {self.name}"
+                label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
                 yield SuggestedCommand(who=step.who, label=label, command=command, decides=None)
                 continue
-            only = Viewer(name=step.who[0]) if step.who else None
-            commands = next_commands(self._with_only(step.do, step.request), only) if only else []
+            viewer = Viewer(name=step.who[0]) if step.who else None
+            commands = next_commands(self._with_only(step.do, step.request), viewer) if viewer else []
             for label, command in commands[-1:]:
                 decides = step.request if step.do in (PendingAction.DECIDE, PendingAction.VETO) else None
                 yield SuggestedCommand(
@@ -107,11 +101,11 @@ class ReleaseView:
         return replace(self.record, next=steps)
 
     def is_new_day(self, number: int) -> bool:
-        """Whether an event's day must be named: all but a first one of today."""
+        """Return whether the event at this index needs a date heading. A first event from today does not."""
         before = self.events[number - 1].at if number else self.record.as_of
         return before.date() != self.events[number].at.date()
 
     @staticmethod
     def symbol_of(event: TimelineEvent) -> str:
-        """Of an event that nobody signed."""
+        """Return the name of the icon for a timeline event that has no signer."""
         return "out" if event.what.endswith("witnessed") else "clock"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One release in a list.  It is small: an audit pack keeps one for each release of its period."""
+"""Summarizes a release as a row in a list. Rows are small, because an audit keeps all of them in memory."""
 
 from datetime import datetime, timedelta
 from typing import Final
@@ -13,10 +13,10 @@ from quorumseal.rules.ceremony_state import EndReason
 
 
 class Badge(Frozen, kw_only=False):
-    """A state in a word, with the name of its symbol."""
+    """A short status label, and the name of the icon that is shown with it."""
 
     symbol: str
-    word: str
+    label: str
 
 
 _BADGES: Final = {
@@ -25,23 +25,26 @@ _BADGES: Final = {
     ReleaseState.PUBLISHED: Badge("out", "Published"),
     ReleaseState.REJECTED: Badge("ended", "Rejected"),
     ReleaseState.EXPIRED: Badge("ended", "Expired"),
-    ReleaseState.CANCELLED: Badge("ended", "Cancelled"),
-    ReleaseState.HELD: Badge("stop", "Held"),
+    ReleaseState.CANCELLED: Badge("ended", "Canceled"),
+    ReleaseState.HELD: Badge("stop", "On hold"),
     ReleaseState.REVOKED: Badge("stop", "Revoked"),
-    ReleaseState.LAPSED: Badge("stop", "Lapsed"),
+    ReleaseState.LAPSED: Badge("stop", "No longer valid"),
 }
 _BREAK_GLASS: Final = Badge("glass", "Break-glass")
-_OWED: Final = {
-    PendingAction.REPORT: "to report",
-    PendingAction.RATIFY: "to ask again",
-    PendingAction.ASK_AGAIN: "to ask again",
-    PendingAction.RESUME: "to resume it",
+_PENDING_ACTION_TEXTS: Final = {
+    PendingAction.REPORT: "to submit the incident report",
+    PendingAction.RATIFY: "to request ratification",
+    PendingAction.ASK_AGAIN: "to request approval again",
+    PendingAction.RESUME: "to resume the request",
     PendingAction.RERUN_JOB: "to rerun the CI job",
 }
 
 
 class ReleaseRow(Frozen):
-    """A version belongs to the day of its first approval; without one, to that of its first request."""
+    """The summary of one version of a product.
+
+    ``at`` is the time when the version was first approved, or first requested if it was never approved.
+    """
 
     product: str
     version: str
@@ -54,9 +57,9 @@ class ReleaseRow(Frozen):
     rejected_by: tuple[str, ...]
     at: datetime
     took: timedelta | None
-    """From the request to its first approval; None without one."""
+    """The time from the request until it was approved, or None if the version was never approved."""
     by_break_glass: bool
-    """Also if it has been ratified since."""
+    """Whether the version was first approved as a break-glass release, even if it was ratified later."""
     is_provisional: bool
     is_stopped: bool
     has_ended: bool
@@ -65,32 +68,34 @@ class ReleaseRow(Frozen):
 
 
 class WaitingRow(Frozen):
-    """A request that is open, or something else that a release needs of somebody."""
+    """An open request, or another pending action for a release, and the people who must act."""
 
     release: ReleaseRow
     awaits: tuple[str, ...]
     task: str
-    """Empty for a decision."""
+    """A phrase that describes the pending action. It is empty if the request is waiting for approvals."""
     until: datetime | None
 
 
 def badge_of(record: ReleaseRecord) -> Badge:
+    """Return the status badge of a release."""
     verdict = record.verdict
     is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.APPROVED, ReleaseState.PUBLISHED)
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
 
 
 def is_routine(finding: Finding) -> bool:
-    """Every review says that no program judged the code, so a list says something else if it can."""
+    """Return whether this is the standard disclaimer that Quorumseal does not assess the code's safety."""
     return (finding.code, finding.mark) == ("not-judged", Severity.UNKNOWN)
 
 
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
+    """Return the sorted names of the signers whose approvals count toward a request."""
     return tuple(sorted(approval.who for role in request.seats for approval in role.signed))
 
 
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
-    """Findings and approvals are those of the main request, unless another is named."""
+    """Summarize a release, with the findings and approvals of ``about``, or else of its main request."""
     request, verdict = about or record.request(record.main), record.verdict
     released = (
         request
@@ -99,7 +104,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
     )
     first = next(released, None)
     found = [shared.finding for shared in request.findings]
-    warnings = sum(each.is_warning for each in found)
+    warnings = sum(finding.is_warning for finding in found)
     stops = about is not None and not request.action.releases
     return ReleaseRow(
         product=record.product,
@@ -125,13 +130,13 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
 
 
 def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
-    """Return a row for each open request; without any, one for the most pressing thing that is owed."""
+    """Return a row for each open request or, if there is none, for the most urgent pending action."""
     rows = []
     for request in (request for request in record.requests if request.is_open):
         ends = [request.commits_at or request.deadline]
         if request.ratifies and record.verdict.until and record.verdict.state is not ReleaseState.WAITING:
             ends.append(record.verdict.until)
-        task = "a veto, if any" if request.commits_at else ""
+        task = "to veto, if they object" if request.commits_at else ""
         rows.append(
             WaitingRow(release=row_of(record, request), awaits=request.awaits, task=task, until=min(ends))
         )
@@ -139,5 +144,5 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
         return rows
     step = max(record.next, key=lambda step: list(PendingAction).index(step.do))
     until = None if step.do is PendingAction.REPORT else record.verdict.until
-    task = _OWED.get(step.do, "to witness")
+    task = _PENDING_ACTION_TEXTS.get(step.do, "to cosign the log")
     return [WaitingRow(release=row_of(record), awaits=step.who, task=task, until=until)]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The figures and the chart above a list of releases."""
+"""Computes the statistics and the bar chart that appear above a list of releases."""
 
 from collections.abc import Sequence
 from datetime import timedelta
@@ -13,13 +13,13 @@ from quorumseal_addons.dashboard.views.row import ReleaseRow
 MAX_BARS: Final = 48
 _MAX_LABELS: Final = 6
 _FLOOR, _HEIGHT, _LOWEST = 104, 96, 2
-"""In pixels.  Widths are in per cent, so that letters keep their size on a phone."""
-_HALVES: Final = (1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720, 1440)
-"""Minutes at the middle line; beyond them, whole days."""
+"""Heights are in pixels. Widths are percentages, so the chart fits a phone without shrinking its labels."""
+_MIDLINE_MINUTES: Final = (1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720, 1440)
+"""The values, in minutes, that the middle grid line can have. Larger values are rounded up to whole days."""
 
 
 class ChartBar(Frozen):
-    """One release."""
+    """The position and size of the bar for one release."""
 
     row: ReleaseRow
     middle: float
@@ -30,7 +30,7 @@ class ChartBar(Frozen):
 
 
 class Chart(Frozen):
-    """How long approvals took, the oldest first."""
+    """A bar chart of the time that each release took to be approved, oldest release first."""
 
     bars: tuple[ChartBar, ...]
     lines: tuple[tuple[float, timedelta], ...]
@@ -38,7 +38,7 @@ class Chart(Frozen):
 
 
 class Totals(Frozen):
-    """Of all rows of a period."""
+    """The statistics for all releases in a period."""
 
     ended: int
     released: int
@@ -47,21 +47,20 @@ class Totals(Frozen):
     unratified: int
     stopped: int
     median: timedelta | None
-    """Of those that were no break-glass."""
+    """The median time to approval, excluding break-glass releases."""
     chart: Chart | None
 
 
 def add_up(rows: Sequence[ReleaseRow]) -> Totals:
-    released = sorted(
-        (release_row for release_row in rows if release_row.took is not None), key=lambda row: row.at
-    )
-    ordinary = [_minutes(release_row) for release_row in released if not release_row.by_break_glass]
-    middle = median(ordinary) if ordinary else None
+    """Compute the statistics and the chart for a list of releases."""
+    released = sorted((row for row in rows if row.took is not None), key=lambda row: row.at)
+    regular = [_minutes(row) for row in released if not row.by_break_glass]
+    middle = median(regular) if regular else None
     return Totals(
         ended=sum(row.has_ended for row in rows),
         released=len(released),
         warned=sum(row.is_warned for row in released),
-        break_glass=len(released) - len(ordinary),
+        break_glass=len(released) - len(regular),
         unratified=sum(row.is_provisional for row in released),
         stopped=sum(row.is_stopped for row in released),
         median=None if middle is None else timedelta(minutes=middle),
@@ -75,7 +74,7 @@ def _minutes(row: ReleaseRow) -> float:
 
 def _draw(rows: Sequence[ReleaseRow], middle: float | None) -> Chart:
     longest = max(middle or 0, *map(_minutes, rows))
-    half = next((halve for halve in _HALVES if 2 * halve >= longest), 1440 * ceil(longest / 2880))
+    half = next((value for value in _MIDLINE_MINUTES if 2 * value >= longest), 1440 * ceil(longest / 2880))
     slot, every = 100 / len(rows), ceil(len(rows) / _MAX_LABELS)
 
     def height(minutes: float) -> float:
@@ -93,7 +92,7 @@ def _draw(rows: Sequence[ReleaseRow], middle: float | None) -> Chart:
         )
 
     return Chart(
-        bars=tuple(bar(*each) for each in enumerate(rows)),
-        lines=tuple((_FLOOR - height(each), timedelta(minutes=each)) for each in (0, half, 2 * half)),
+        bars=tuple(bar(number, row) for number, row in enumerate(rows)),
+        lines=tuple((_FLOOR - height(value), timedelta(minutes=value)) for value in (0, half, 2 * half)),
         median_at=None if middle is None else _FLOOR - height(middle),
     )

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How browsers are answered.
+"""The dashboard's HTTP server and request handling.
 
-``server`` bounds connections, ``request_filter`` refuses what is not for these pages, and ``threads`` bound
-the work.  ``app`` joins them with the ``page_routes``, whose ``answers`` come from a bounded ``reading`` of
-the log.
+``server`` runs uvicorn with limits on connections. ``app`` builds the Starlette application and wraps it in
+``security_middleware``, which rejects unexpected hosts, paths, and methods. ``page_routes`` maps each URL to
+a method in ``handlers``, which reads the log through ``queries`` and runs in a thread of ``render_pool``.
+
+The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
+visitor can use.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the records of a page in the log.  No page reads more than a bounded part of it."""
+"""Finds the release records for a page. Each query is limited, so that it stays cheap as the log grows."""
 
 import re
 from bisect import bisect_left
@@ -23,24 +23,26 @@ from quorumseal.rules.state import LogState
 
 NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300
-"""On one page."""
-_BREAK_GLASS_OWES: Final = timedelta(days=92)
+"""The maximum number of releases that one query returns."""
+_BREAK_GLASS_LOOKBACK: Final = timedelta(days=92)
 _MAX_BREAK_GLASS: Final = 20
 
 _Name: TypeAlias = tuple[str, str]
 
 
 class Month(Frozen):
-    """In UTC."""
+    """A calendar month in UTC."""
 
     start: datetime
 
     @classmethod
     def of(cls, at: datetime) -> "Month":
+        """Return the month that contains a time."""
         return cls(start=datetime(at.year, at.month, 1, tzinfo=UTC))
 
     @classmethod
     def read(cls, text: str) -> "Month":
+        """Parse ``YYYY-MM``. Any other text raises an error that results in a "not found" page."""
         require(re.fullmatch(r"2[0-9]{3}-(0[1-9]|1[0-2])", text) is not None, NOT_FOUND)
         return cls.of(datetime.fromisoformat(f"{text}-01T00:00Z"))
 
@@ -61,43 +63,44 @@ class Month(Frozen):
 
 
 class LogSnapshot:
-    """One moment of the log."""
+    """Queries on a consistent snapshot of the log."""
 
     def __init__(self, host: AddOnHost, state: LogState, history: LogHistory, *, at: datetime) -> None:
         self._host, self.state, self.history, self.at = host, state, history, at
 
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
-        """Yield that of each release which is there, once."""
+        """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
-            if cases := cases_of(self.history, product, version):
-                attachments = self._host.attachments(digests_to_read(cases))
-                yield make_record(cases, self.state, self.history, attachments, at=self.at)
+            if ceremonies := cases_of(self.history, product, version):
+                attachments = self._host.attachments(digests_to_read(ceremonies))
+                yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 
     def waiting(self) -> Iterator[ReleaseRecord]:
-        """Yield what is open, lacks a witness, or was released by break-glass lately."""
-        broken = (
+        """Yield the releases that have an open request, need a witness, or recently used break-glass."""
+        emergencies = (
             stored.entry.ceremony or ""
             for product in self._products()
             for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
-            if self.at - stored.entry.at < _BREAK_GLASS_OWES
+            if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
         )
         unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
-        asked = (
+        requested = (
             (ceremony_state.request.product, ceremony_state.request.version)
             for ceremony_state in self.state.open_ceremonies.values()
         )
-        return self.records((*asked, *map(self._name_of, (*broken, *unwitnessed))))
+        return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed))))
 
     def first_month(self) -> Month:
+        """Return the month in which the log was created."""
         return Month.of(self.history.find(index_keys.LOGS)[0].entry.at)
 
     def newest_month(self) -> Month:
-        """Return the last in which anything was approved."""
+        """Return the month of the most recent approved request, or the current month if there is none."""
         newest = self.history.find(index_keys.COMMITS, newest=1)
         return Month.of(newest[0].entry.at if newest else self.at)
 
     def month(self, month: Month) -> tuple[list[ReleaseRecord], bool]:
-        """Return the releases with a commit or their first request in a month, and whether these are all."""
+        """Return the releases approved or first requested in a month, and whether that list is complete."""
         found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
         logged = sorted((*found[0], *found[1]), key=lambda stored: -stored.position)
         names = dict.fromkeys(
@@ -106,7 +109,7 @@ class LogSnapshot:
         return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
 
     def search(self, text: str) -> Iterator[ReleaseRecord]:
-        """Yield a release that is named exactly; else those of the newest that have each word."""
+        """Yield the release that the text names exactly, or else the recent releases that match all words."""
         words = text.replace("@", " ").split()[:4]
         if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
             yield from self.records([(words[0], words[1])])
@@ -116,8 +119,8 @@ class LogSnapshot:
         for record in self.records((product, version) for _, product, version in newest):
             people = (event.who or "" for event in record.timeline)
             files = (f"{file.name} {file.digest}" for request in record.requests for file in request.files)
-            said = " ".join((record.product, record.version, *people, *files)).lower()
-            if all(word.lower() in said for word in words):
+            searchable = " ".join((record.product, record.version, *people, *files)).lower()
+            if all(word.lower() in searchable for word in words):
                 yield record
 
     def _products(self) -> list[str]:
@@ -125,11 +128,14 @@ class LogSnapshot:
 
     def _name_of(self, request: str) -> _Name:
         first = self.history.find(index_keys.statement(request), newest=1)[0]
-        asked = read_payload(read_body(first.entry, Envelope).payload, Request)
-        return asked.product, asked.version
+        requested = read_payload(read_body(first.entry, Envelope).payload, Request)
+        return requested.product, requested.version
 
     def _within(self, label: str, month: Month) -> list[StoredEntry]:
-        """Return the newest, and one too many if there are more.  The log's times never go back."""
+        """Return a month's newest entries under an index key, with one extra entry if the limit is exceeded.
+
+        Timestamps in the log never decrease, so a binary search can find the end of the month.
+        """
 
         def is_later(position: int) -> bool:
             last = self.history.find(label, newest=1, before=position + 1)

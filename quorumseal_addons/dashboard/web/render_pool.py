@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Threads that build pages, within limits."""
+"""A thread pool that limits the resources that HTTP requests can use."""
 
 import asyncio
 from collections.abc import Callable
@@ -12,21 +12,21 @@ BUSY: Final = "dashboard.busy"
 MAX_THREADS: Final = 3
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
-_Answer = TypeVar("_Answer")
+_Result = TypeVar("_Answer")
 
 
 class RenderPool:
-    """Builds a bounded number of pages at once, each within a time limit.
+    """Runs a limited number of blocking handlers at once, each with a timeout.
 
-    After the limit the reader gets an error; the thread stays busy until the database answers.
+    After a timeout, the client gets an error, but the thread remains busy until the handler returns.
     """
 
     def __init__(self) -> None:
         self._pool = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="dashboard")
         self._busy = 0
 
-    async def run(self, work: Callable[[], _Answer]) -> _Answer:
-        """Run in a thread; refuse if too many wait, or if it takes too long."""
+    async def run(self, work: Callable[[], _Result]) -> _Result:
+        """Run a function in a thread. Raise a ``BUSY`` error if the queue is full or the call times out."""
         if self._busy >= MAX_THREADS + MAX_WAITING_PAGES:
             raise QuorumsealError(BUSY)
         self._busy += 1
@@ -38,9 +38,10 @@ class RenderPool:
         return done.result()
 
     def close(self) -> None:
+        """Cancel the queued calls, and wait for the running calls to finish."""
         self._pool.shutdown(cancel_futures=True)
 
-    def _finish(self, done: asyncio.Future[_Answer]) -> None:
+    def _finish(self, done: asyncio.Future[_Result]) -> None:
         self._busy -= 1
         if not done.cancelled():
-            done.exception()  # marks the error as seen, if the reader has gone
+            done.exception()  # Otherwise, asyncio would log an unretrieved exception after a timeout.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What every request must pass, and what every answer carries."""
+"""Validates every HTTP request, and adds security headers to every response."""
 
 import re
 from collections.abc import Collection, Mapping
@@ -38,40 +38,42 @@ HEADERS: Final[Mapping[str, str]] = {
 
 
 class SecurityMiddleware:
-    """Refuses other host names, paths and methods, and adds security headers to each answer.
+    """Rejects requests with an unexpected host name, path, or method, and adds security headers.
 
-    Another host name can come from an attacker's page by DNS rebinding.
+    Checking the host name prevents a malicious site from reading the dashboard through DNS rebinding.
     """
 
     def __init__(self, app: ASGIApp, hosts: Collection[str], writable: Collection[re.Pattern[str]]) -> None:
         self._app = app
         self._hosts = hosts
         self._writable = writable
-        """Paths that take other methods, too."""
+        """Patterns for the paths that also accept methods other than GET and HEAD."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
 
-        async def guarded(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
                 headers = MutableHeaders(scope=message)
                 headers.update(HEADERS)
                 headers.setdefault("Cache-Control", "no-store")
             await send(message)
 
-        answer: ASGIApp = self._app
+        response: ASGIApp = self._app
         if _host(Headers(scope=scope).get("host", "")) not in self._hosts:
-            answer = PlainTextResponse("these pages have another name: ask your operator\n", 421)
-        elif ".." in scope["path"].split("/"):  # a proxy may have judged another path: the one without dots
-            answer = PlainTextResponse("there is no such page\n", 404)
+            response = PlainTextResponse(
+                "Unknown host name. Ask the operator for the dashboard's URL.\n", 421
+            )
+        elif ".." in scope["path"].split("/"):  # A proxy may have authorized only the normalized path.
+            response = PlainTextResponse("Page not found.\n", 404)
         elif scope["method"] not in METHODS and not any(
             pattern.fullmatch(scope["path"]) for pattern in self._writable
         ):
             allowed = {"Allow": ", ".join(METHODS)}
-            answer = PlainTextResponse("these pages only show\n", 405, headers=allowed)
-        await answer(scope, receive, guarded)
+            response = PlainTextResponse("The dashboard is read-only.\n", 405, headers=allowed)
+        await response(scope, receive, send_with_headers)
 
 
 def _host(header: str) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Serves the pages by uvicorn, in a thread with its own event loop: no page delays a call."""
+"""Runs uvicorn in a thread with its own event loop, so the dashboard cannot block the coordinator's RPCs."""
 
 import asyncio
 import logging
@@ -17,21 +17,21 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from quorumseal.errors import UserFacingError
 
-logging.getLogger("uvicorn").setLevel(logging.WARNING)  # the service logs the address itself
+logging.getLogger("uvicorn").setLevel(logging.WARNING)  # The dashboard service logs the URL itself.
 MAX_CONNECTIONS: Final = 256
 _DRAIN_SECONDS: Final = 3
 MAX_REQUEST_SECONDS: Final = 15
-"""How long a connection may be open without a whole request."""
+"""How long a connection can stay open without sending a complete request."""
 _MAX_HEAD_BYTES: Final = 128 << 10
-"""A proxy passes on the cookies of a person in many groups."""
+"""The limit for request headers. It is high because a sign-in proxy can forward very large cookies."""
 _MAX_START_SECONDS: Final = 10.0
 
 
 class BrowserConnection(H11Protocol):
-    """One connection. It ends if no whole request comes in time; uvicorn would wait for ever."""
+    """An HTTP connection with timeouts that uvicorn lacks, which protect against Slowloris attacks."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override] # as in uvicorn
-        """Start the time limit; if there are too many connections, end the one that has waited longest."""
+        """Start the request timeout. If there are too many connections, close the one idle the longest."""
         super().connection_made(transport)
         if len(self.connections) >= MAX_CONNECTIONS:
             waiting = [
@@ -43,14 +43,14 @@ class BrowserConnection(H11Protocol):
             ]
             if waiting:
                 oldest = min(waiting, key=itemgetter(0))[1]
-                self.connections.discard(oldest)  # at once, or uvicorn would refuse a reader for it
+                self.connections.discard(oldest)  # Otherwise, it would still count toward uvicorn's limit.
                 oldest.transport.abort()
         self.timeout_keep_alive_task = self.loop.call_later(
             self.timeout_keep_alive, self.timeout_keep_alive_handler
         )
 
     def pause_writing(self) -> None:
-        """Limit the time in which the reader must take the answer; uvicorn would wait for ever."""
+        """Start a timeout for the client to read the response, because uvicorn would wait indefinitely."""
         super().pause_writing()
         self.unread = self.loop.call_later(self.timeout_keep_alive, self.transport.abort)
 
@@ -59,13 +59,13 @@ class BrowserConnection(H11Protocol):
         self.unread.cancel()
 
     def data_received(self, data: bytes) -> None:
-        """Stop the time limit after a whole request; uvicorn stops it at the first byte."""
+        """Process data without canceling the request timeout, which uvicorn does on the first byte."""
         self.conn.receive_data(data)
         self.handle_events()
 
 
-class PagesServer:
-    """Serves an application over plain HTTP, from ``start`` to ``close``."""
+class DashboardServer:
+    """Serves an ASGI application over plain HTTP, from the call of ``start`` until the call of ``close``."""
 
     def __init__(self, listen: str, app: ASGIApp) -> None:
         self._path = Path(listen) if listen.startswith("/") else None
@@ -81,7 +81,7 @@ class PagesServer:
                 access_log=False,
                 proxy_headers=False,
                 server_header=False,
-                limit_concurrency=2 * MAX_CONNECTIONS,  # it also counts the tasks of those just ended
+                limit_concurrency=2 * MAX_CONNECTIONS,  # This also counts the tasks of closed connections.
                 timeout_keep_alive=MAX_REQUEST_SECONDS,
                 timeout_graceful_shutdown=_DRAIN_SECONDS,
                 h11_max_incomplete_event_size=_MAX_HEAD_BYTES,
@@ -93,21 +93,23 @@ class PagesServer:
 
     @property
     def port(self) -> int:
-        """The port, or 0 for a socket."""
+        """The TCP port, or 0 if the server listens on a Unix socket."""
         return 0 if self._path is not None else int(self._socket.getsockname()[1])
 
     @property
     def url(self) -> str:
+        """The server's own URL, or the path of its Unix socket."""
         return self._listen if self._path else f"http://{self._listen.rpartition(':')[0]}:{self.port}/"
 
     def start(self) -> None:
+        """Start the server's thread, and wait for a limited time until it accepts connections."""
         self._thread.start()
         until = time.monotonic() + _MAX_START_SECONDS
         while not self._server.started and self._thread.is_alive() and time.monotonic() < until:
             time.sleep(0.01)
 
     def close(self) -> None:
-        """Finish current answers for a moment. This works without a start, too."""
+        """Stop the server after a short wait for responses in progress. It need not have been started."""
         if self._thread.ident is not None:
             self._server.should_exit = True
             self._thread.join()
@@ -137,17 +139,17 @@ def _bind(listen: str) -> socket.socket:
             bound.close()
         raise UserFacingError(
             "usage.settings",
-            f"The pages cannot listen on {listen}: {error.strerror}",
-            "Change listen in [dashboard], or see what else listens there.",
+            f"The dashboard cannot listen on {listen}: {error.strerror}",
+            "Change the listen setting under [dashboard], or stop the program that uses this address.",
         ) from None
     return bound
 
 
 def _remove_dead_socket(path: str) -> None:
-    """Remove the socket of a killed coordinator; leave one that answers."""
-    with socket.socket(socket.AF_UNIX) as asking, suppress(FileNotFoundError):
+    """Remove a socket file that a killed coordinator left behind, unless a process still listens on it."""
+    with socket.socket(socket.AF_UNIX) as probe, suppress(FileNotFoundError):
         try:
-            asking.connect(path)
+            probe.connect(path)
         except ConnectionRefusedError:
-            if Path(path).is_socket():  # Linux answers so for any file
+            if Path(path).is_socket():  # Linux also reports "connection refused" for regular files.
                 Path(path).unlink()

@@ -15,6 +15,6 @@ def draw_page(change: ReleaseDiff) -> str:
     return template.render(
         change=change,
         caveat=CAVEAT,
-        style=Markup((STATIC / "pages.css").read_text("utf-8")),  # noqa: S704 - our own file
+        style=Markup((STATIC / "dashboard.css").read_text("utf-8")),  # noqa: S704 - our own file
         text_of=lambda line: escape(line_text(line)),
     )

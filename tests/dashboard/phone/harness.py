@@ -27,9 +27,9 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import cases_of
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from quorumseal_addons.dashboard.phone.page_file import write_page
-from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app
-from quorumseal_addons.dashboard.web.server import PagesServer
+from quorumseal_addons.dashboard.web.server import DashboardServer
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import (
     DAY,
@@ -75,7 +75,7 @@ class PhoneHarness(GrpcOrg):
     def __init__(self, database: str, veto_window: timedelta = DAY) -> None:
         super().__init__(database, founded=False)
         signers = (
-            *(each for each in POLICY.signers if each.name != "alice"),
+            *(member for member in POLICY.signers if member.name != "alice"),
             signer("alice alice/stick alice/p256 alice/p256-stick alice/stolen", "engineering"),
             signer("erin", "engineering"),
             signer("pia/phone", "product"),
@@ -95,8 +95,8 @@ class PhoneHarness(GrpcOrg):
             )
         ).result()
         self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
-        app = make_app(self.host, PagesSettings(approval_page=PAGE))
-        pages = self.enter_context(closing(PagesServer("127.0.0.1:0", app)))
+        app = make_app(self.host, DashboardSettings(approval_page=PAGE))
+        pages = self.enter_context(closing(DashboardServer("127.0.0.1:0", app)))
         pages.start()
         self.port, self.url, self._versions = pages.port, f"http://127.0.0.1:{pages.port}", 0
 
@@ -191,7 +191,7 @@ class PhoneBrowser:
     @property
     def signatures(self) -> int:
         found = self._devtools.send("WebAuthn.getCredentials", self._device)["credentials"]
-        return sum(int(each["signCount"]) for each in found)
+        return sum(int(credential["signCount"]) for credential in found)
 
     def lie(self, change: Callable[[Any], object]) -> None:
         """Let the coordinator change what it says of a request."""
@@ -217,7 +217,7 @@ class PhoneBrowser:
 
     def tap(self, button: str, then: str = "") -> str:
         """Tap, and wait for these words; without them, for a complaint."""
-        self.page.evaluate("document.getAnimations().forEach(each => each.finish())")
+        self.page.evaluate("document.getAnimations().forEach(animation => animation.finish())")
         self.page.get_by_role("button", name=button, exact=True).tap()
         return (self.page.get_by_text(then).first if then else self.page.locator("#news.bad")).inner_text()
 

@@ -82,8 +82,8 @@ def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
     policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
     asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
     looks = (
-        approval(each, asked, now(), "engineering", notes={"findings": found.digest})
-        for each in ("alice", "bob")
+        approval(name, asked, now(), "engineering", notes={"findings": found.digest})
+        for name in ("alice", "bob")
     )
     said = {
         "root": b64encode(write_payload(acme.state.root)).decode(),
@@ -185,10 +185,10 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     asked = acme.start(why="Fine.\n" * 5000)
-    acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {each}") for each in range(40)))
+    acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {number}") for number in range(40)))
     acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
     phone.open(asked)
-    assert [each in phone.words for each in (FAILED.says, "was not read", "fact 1", "Fine")] == [1, 1, 0, 0]
+    assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1", "Fine")] == [1, 1, 0, 0]
     phone.tap("Approve anyway…", "You were shown")
     phone.tap("Approve despite 2 warnings", "You approved")
     assert acme.despite(asked) == {"tests-failed", "disagreement"}
@@ -218,7 +218,7 @@ def test_no_link_can_name_another_relay_and_the_page_can_call_none(
     other = f"http://localhost:{acme.port}"
     assert phone.open(f"{PAGE}/#{other}/{acme.start().digest[7:]}/pia") == "Nothing to sign here"
     call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
-    tried = [phone.page.evaluate(call, f"{each}/phone/invitations/0") for each in (acme.url, other)]
+    tried = [phone.page.evaluate(call, f"{url}/phone/invitations/0") for url in (acme.url, other)]
     assert tried == ["called", "forbidden"]
 
 
@@ -277,7 +277,7 @@ def test_a_tap_that_was_meant_for_another_page_approves_nothing(
     hit = """() => {
         const box = document.querySelector('button.main').getBoundingClientRect()
         const isHit = () => !!document.elementFromPoint(box.x + 9, box.y + 20).closest('button')
-        document.getAnimations().forEach(each => each.finish())
+        document.getAnimations().forEach(animation => animation.finish())
         const before = isHit()
         window.dispatchEvent(new Event('focus'))
         return [before, isHit()]

@@ -25,7 +25,7 @@ class Agent:
 
     def __init__(self, origin: str) -> None:
         pia = replace(signer("pia", "security"), keys=(replace(key("pia/phone"), application=origin),))
-        self._org = InMemoryOrg(signers=(*(each for each in POLICY.signers if each.name != "bob"), pia))
+        self._org = InMemoryOrg(signers=(*(member for member in POLICY.signers if member.name != "bob"), pia))
         self.troubles: list[str] = []
 
     @contextmanager

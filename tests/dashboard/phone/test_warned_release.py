@@ -92,8 +92,8 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         assert_says(team.run("bob", "show widget@1.0", ends=None).text, *FOUND, *BOTH)
         record = team.record("1.0")
         assert_says(json.dumps(record["findings"]), *FOUND)
-        signed = (each for role in record["requests"][0]["seats"] for each in role["signed"])
-        assert {each["who"]: each["despite"] for each in signed} == {"alice": CODES, "pia": CODES}
+        signed = (approval for role in record["requests"][0]["seats"] for approval in role["signed"])
+        assert {approval["who"]: approval["despite"] for approval in signed} == {"alice": CODES, "pia": CODES}
         published = mail_to("alice", receiver, "Published: widget 1.0")
         assert_says(published, *KINDS, "alice and pia (by phone) approved despite 2 warnings")
 

@@ -46,7 +46,7 @@ from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci.oidc_admission import OidcAdmission
 from quorumseal_addons.ci.oidc_token import JobRequestParams
-from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from tests.audit.harness import AuditHarness
@@ -278,7 +278,9 @@ async def _fetch(site: _Site, scope: dict[str, Any], body: bytes) -> list[Any]:
     async def send(message: object) -> None:
         sent.append(message)
 
-    await make_app(site.host, PagesSettings(approval_page=_PAGE, behind_sign_in=True))(scope, receive, send)
+    await make_app(site.host, DashboardSettings(approval_page=_PAGE, behind_sign_in=True))(
+        scope, receive, send
+    )
     return sent
 
 

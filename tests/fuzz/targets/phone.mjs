@@ -47,9 +47,9 @@ async function look(digest, name) {
   const policy = task.request.policy, labels = () => byId.buttons.children.map(each => each.children.at(-1))
   try {
     const shown = gatherFindings(task), warnings = shown.filter(isWarning)
-    showOutcome({...task, said: {...task.said, state: 'ended'}}, 'approval')
+    showOutcome({...task, reported: {...task.reported, state: 'ended'}}, 'approval')
     askRejection(task)
-    if (warnings.length) askDespite(task, shown, warnings)
+    if (warnings.length) askToAcceptWarnings(task, shown, warnings)
     showRequest(task)
     return {policy, drawn, buttons: labels(), signs: writeFindings(task, shown),
       decisions: task.decisions.map(each => `${each.kind} ${each.name}`)}

@@ -1,9 +1,10 @@
-// ---- What the coordinator sends. None of it is believed: the link names the request, the request the policy,
-// the policy the keys, and each decision the request and its findings.
+// ---- Fetching and verifying documents. The page does not trust the coordinator. The link contains the request's
+// digest, the request contains the policy's digest, and the policy lists the signers' keys. Each signed decision
+// contains the digests of the request and of the signer's findings.
 
-/** An error whose message is for the reader, and says what to do. */
-class Problem extends Error {}
-class NoAnswer extends Problem {}
+/** An error whose message is shown to the user, and tells them what to do. */
+class UserFacingError extends Error {}
+class NoResponseError extends UserFacingError {}
 
 const IN_TOTO = 'https://in-toto.io/Statement/v1'
 const typeOf = kind => `https://quorumseal.dev/${kind}/v1`
@@ -13,14 +14,14 @@ const DIGEST = /^sha256:[0-9a-f]{64}$/
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
 const SALT_BYTES = 16
 const MAX_TEXT_CHARS = 4000
-/** The page signs for no request that it cannot show whole. No verifier judges notes. */
+/** The page signs nothing for a request that has other fields, because it could not display them. Notes are checked separately. */
 const REQUEST = {
   signer: NAME, on_behalf_of: optional(NAME), signed_at: INSTANT, expires: INSTANT, policy: DIGEST,
   action: /^(release|revoke|break-glass|hold)$/, product: NAME, version: /^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$/,
   artifacts: listOf({name: /^.{1,512}$/su, digest: {sha256: /^[0-9a-f]{64}$/}, uri: optional(/^[!-~]{1,2048}$/)}, 1000),
   waivers: listOf(NAME, Infinity), lifts: listOf(DIGEST, Infinity), notes: () => true,
 }
-/** The notes that this version can read. The page approves nothing under other notes, but it still rejects. */
+/** The notes that this version understands. If a request has other notes, the user can reject it but not approve it. */
 const REQUEST_NOTES = optional({
   deadline: INSTANT, supersedes: optional(DIGEST), reason: optional(DIGEST), download: optional(/^[!-~]{1,2048}$/),
   evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity),
@@ -29,12 +30,12 @@ const DECISION_NOTES = optional({
   findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST),
   organisation: optional(NAME), product: optional(NAME),
 })
-/** The page uses no setting's value. Agents check the values, and a passkey counts only beside an agent's approval. */
+/** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
   'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'holders', 'jobs',
   'max_extensions', 'report_within_seconds', 'sources', 'turns', 'unblocks', 'veto_window_seconds',
 ]
-const UPGRADE = 'This page cannot read all of the request or the policy. Ask its operator to upgrade the page'
+const UPGRADE = 'The approval page cannot read all of the request or the policy. Ask whoever hosts the page to upgrade it'
 
 const writePayload = (kind, predicate, subject = NOTHING) =>
   utf8(canonical({_type: IN_TOTO, predicateType: typeOf(kind), subject, predicate}))
@@ -43,7 +44,7 @@ function writeAttachment(text) {
   return join(crypto.getRandomValues(new Uint8Array(SALT_BYTES)), utf8(text))
 }
 
-/** Return the content of the attachment with this digest; null if it is withheld or changed. */
+/** Return the content of the attachment with this digest, or null if it is missing or was modified. */
 async function findAttachment(answer, digest) {
   try {
     const data = fromBase64(answer.attachments[digest])
@@ -56,105 +57,105 @@ async function findText(answer, digest) {
   return content && shorten(new TextDecoder().decode(content), MAX_TEXT_CHARS)
 }
 
-function shorten(text, most) {
-  const signs = Array.from(text)
-  return signs.length > most ? signs.slice(0, most - 1).join('') + '…' : text
+function shorten(text, limit) {
+  const chars = Array.from(text)
+  return chars.length > limit ? chars.slice(0, limit - 1).join('') + '…' : text
 }
 
 async function openNamed(base64, digest, kind) {
   const payload = fromBase64(base64), statement = await digestOf(payload) == digest && readJson(payload)
   if (statement?.predicateType == typeOf(kind)) return statement.predicate
-  throw new Problem(`The coordinator sent another ${kind} than your link leads to. Tell your colleagues.`)
+  throw new UserFacingError(`The coordinator sent a ${kind} that does not match your link. Tell your colleagues.`)
 }
 
-/** Return the key of this signer that made an envelope's signature, or nothing. */
+/** Return the named signer's key that signed the envelope, or undefined if none of their keys did. */
 async function findSigningKey(policy, name, {payload, signatures}) {
-  for (const key of policy.signers.find(each => each.name == name)?.keys ?? []) {
+  for (const key of policy.signers.find(signer => signer.name == name)?.keys ?? []) {
     if (await hasSigned(key, fromBase64(payload), signatures[0].sig)) return key
   }
 }
 
-/** Return a decision on this request by a listed key, with what it attaches; else null. */
+/** Verify a decision and load its attachments. Return null unless a key in the policy signed it for this request. */
 async function openDecision(answer, envelope, digest, policy) {
-  const {predicateType, predicate: said} = readJson(fromBase64(envelope.payload))
-  const kind = ['approval', 'rejection'].find(each => typeOf(each) == predicateType)
-  const key = kind && said.request == digest && await findSigningKey(policy, said.signer, envelope)
+  const {predicateType, predicate} = readJson(fromBase64(envelope.payload))
+  const kind = ['approval', 'rejection'].find(candidate => typeOf(candidate) == predicateType)
+  const key = kind && predicate.request == digest && await findSigningKey(policy, predicate.signer, envelope)
   if (!key) return null
-  const signer = policy.signers.find(each => each.name == said.signer), isReadable = fits(said.notes, DECISION_NOTES)
-  const {findings, reason, renews} = isReadable && said.notes || {}
+  const signer = policy.signers.find(({name}) => name == predicate.signer), isReadable = fits(predicate.notes, DECISION_NOTES)
+  const {findings, reason, renews} = isReadable && predicate.notes || {}
   return {
     kind, isReadable, isRenewed: kind == 'approval' && Boolean(renews),
     name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
-    roles: signer.roles.filter(role => said.roles.includes(role)),
+    roles: signer.roles.filter(role => predicate.roles.includes(role)),
     findings: findings ? await findAttachment(answer, findings) : new Uint8Array(), wrote: await findText(answer, reason),
   }
 }
 
-/** Return all that the screens draw. `flaws` are what forbids an approval, but never a rejection. */
+/** Verify the coordinator's response and return the data for the screens. Any `flaws` prevent approving, but never rejecting. */
 async function openTask(answer, digest, name) {
   const request = await openNamed(answer.request.payload, digest, 'request')
-  if (!fits(request, REQUEST)) throw new Problem('This page cannot show all of this request. Ask a colleague to look.')
+  if (!fits(request, REQUEST)) throw new UserFacingError('This page cannot show all of this request. Ask a colleague to review it on a computer.')
   const policy = await openNamed(answer.policy, request.policy, 'policy'), root = await openNamed(answer.root, policy.root, 'root')
-  const reader = policy.signers.find(each => each.name == name)
-  const key = reader?.keys.find(each => each.scheme == PASSKEY && each.application == location.origin)
-  const rule = policy.rules.find(each => each.action == request.action && each.products.includes(request.product))
-  if (!key || !rule) throw new Problem(REFUSALS['phone.not_asked'])
+  const reader = policy.signers.find(signer => signer.name == name)
+  const key = reader?.keys.find(({scheme, application}) => scheme == PASSKEY && application == location.origin)
+  const rule = policy.rules.find(({action, products}) => action == request.action && products.includes(request.product))
+  if (!key || !rule) throw new UserFacingError(ERROR_MESSAGES['phone.not_asked'])
 
   const sent = new Map(answer.decisions.map(envelope => [envelope?.payload, envelope]))
-  const opened = await Promise.all([...sent.values()].map(each => openDecision(answer, each, digest, policy).catch(() => null)))
-  const decisions = opened.filter(Boolean), why = await findText(answer, request.notes?.reason)
+  const opened = await Promise.all([...sent.values()].map(envelope => openDecision(answer, envelope, digest, policy).catch(() => null)))
+  const decisions = opened.filter(Boolean), reason = await findText(answer, request.notes?.reason)
   const isSigned = await findSigningKey(policy, request.signer, answer.request) && !opened.includes(null)
-  const withheld = decisions.filter(each => !each.byPasskey && (each.findings === null || each.wrote === null))
+  const withheld = decisions.filter(({byPasskey, findings, wrote}) => !byPasskey && (findings === null || wrote === null))
   const knowsSettings = Object.keys(policy.notes ?? {}).every(setting => SETTINGS.includes(setting)) && !Object.keys(root.notes ?? {}).length
   const flaws = [
     ...fits(request.notes, REQUEST_NOTES) && (knowsSettings || request.action == 'hold') ? [] : [UPGRADE],
-    ...isSigned ? [] : ['A signature is false, or this browser is too old to check it'],
-    // The page knows no newer policy, and those who have left could date a commit back.
-    ...request.action == 'release' && new Date(policy.expires) <= new Date() ? ['Its policy has expired'] : [],
-    ...why === null ? [`What ${request.signer} wrote is withheld or changed`] : [],
-    ...withheld.length ? [`What ${inWords(namesOf(withheld))} found or wrote is withheld or changed`] : [],
+    ...isSigned ? [] : ['A signature is invalid, or the browser is too old to verify it'],
+    // The page cannot know about newer policies, and former signers could backdate a commit entry under an expired one.
+    ...request.action == 'release' && new Date(policy.expires) <= new Date() ? ['The request’s policy has expired'] : [],
+    ...reason === null ? [`The reason given by ${request.signer} is missing or was modified`] : [],
+    ...withheld.length ? [`Findings or comments from ${listNames(namesOf(withheld))} are missing or were modified`] : [],
   ]
-  return {digest, request, organisation: root.organisation, reader, key, rule, decisions, why, flaws, said: readHearsay(answer)}
+  return {digest, request, organisation: root.organisation, reader, key, rule, decisions, reason, flaws, reported: readReportedStatus(answer)}
 }
 
-/** Return what only the coordinator says. None of it is a text. */
-const readHearsay = ({state, until, ratifies, missing, awaits}) => ({
+/** Return the status fields, which the page cannot verify. They contain no free-form text. */
+const readReportedStatus = ({state, until, ratifies, missing, awaits}) => ({
   state: Object.hasOwn(STATES, state) ? state : 'ended', until: fits(until, INSTANT) ? until : null,
   ratifies: ratifies === true, missing: Number(missing), awaits: listOf(NAME, 1000)(awaits) ? awaits : [],
 })
 
 const COORDINATOR = document.querySelector('meta[name=coordinator]').content
 const COORDINATOR_HOST = new URL(COORDINATOR).host
-const INVITE_AGAIN = 'Ask for a new link.'
-/** The coordinator sends only a code, so it can put no words on this page. */
-const REFUSALS = {
-  'phone.not_asked': 'Nothing waits for your passkey under this link. Open the link of your newest message.',
+const INVITE_AGAIN = 'Ask the person who invited you for a new link.'
+/** The messages for error codes. The coordinator sends only a code, so it cannot put its own text on this page. */
+const ERROR_MESSAGES = {
+  'phone.not_asked': 'This link does not lead to a request for your passkey. Open the link in your most recent notification.',
   'phone.too_large': 'The coordinator refused this message because it is too large, so nothing was recorded. Ask a colleague to decide on a computer.',
-  'ceremony.ended': 'This request has ended, so your decision was not taken.',
-  'ceremony.expired': 'The time for this request is over, so your decision was not taken.',
-  'decision.repeated': 'You have approved this already.',
-  'decision.final': 'You have rejected this, and that is final.',
-  'decision.no_role': 'You have no role that decides on this.',
-  'statement.time': 'The clock of this device is ahead. Set it, and try again.',
-  'invitation.used': 'This link was used already. If not by you, tell the person who invited you at once.',
+  'ceremony.ended': 'This request has already ended, so your decision was not recorded.',
+  'ceremony.expired': 'This request has expired, so your decision was not recorded.',
+  'decision.repeated': 'You have already approved this request.',
+  'decision.final': 'You have already rejected this request, and a rejection cannot be undone.',
+  'decision.no_role': 'You do not have a role that can approve or reject this request.',
+  'statement.time': 'This device’s clock is ahead. Correct the time, and try again.',
+  'invitation.used': 'This link has already been used. If you did not use it, tell the person who invited you immediately.',
   'invitation.expired': `This link has expired. ${INVITE_AGAIN}`,
   'invitation.withdrawn': `This link was withdrawn or replaced. ${INVITE_AGAIN}`,
-  'enrollment.voucher': `This link is not known. ${INVITE_AGAIN}`,
+  'enrollment.voucher': `The coordinator does not recognize this link. ${INVITE_AGAIN}`,
 }
 
 async function callCoordinator(path, body) {
-  let answer, said
+  let answer, json
   try {
     answer = await fetch(`${COORDINATOR}/phone/${path}`, {
       ...body && {method: 'POST', body: JSON.stringify(body)},
       credentials: 'omit', cache: 'no-store', redirect: 'error', signal: AbortSignal.timeout?.(30_000),
     })
-    said = await answer.json()
+    json = await answer.json()
   } catch { answer = null }
-  if (answer?.ok) return said
+  if (answer?.ok) return json
   if (!answer || answer.status >= 500) {
-    throw new NoAnswer(`${COORDINATOR_HOST} does not answer. Connect to your company’s network, then try again.`)
+    throw new NoResponseError(`${COORDINATOR_HOST} is not responding. Connect to your organization’s network, and try again.`)
   }
-  const code = fits(said?.code, /^[a-z_]{1,16}\.[a-z_]{1,16}$/) ? said.code : 'no.reason'
-  throw new Problem(REFUSALS[code] ?? `${COORDINATOR_HOST} has refused (${code}). Tell your colleagues.`)
+  const code = fits(json?.code, /^[a-z_]{1,16}\.[a-z_]{1,16}$/) ? json.code : 'no.reason'
+  throw new UserFacingError(ERROR_MESSAGES[code] ?? `${COORDINATOR_HOST} returned an error (${code}). Tell your colleagues.`)
 }

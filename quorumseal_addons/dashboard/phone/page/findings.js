@@ -1,4 +1,4 @@
-// ---- What the page shows as found, and the passkey then signs. Findings add up: none cancels another.
+// ---- The findings that the page shows and the passkey signs. One signer's findings never cancel another's.
 
 const MARKS = ['alarm', 'warning', 'unknown', 'proved', 'claim', 'fact']
 const MAX_FINDINGS = 40
@@ -11,81 +11,82 @@ const FINDINGS = {
 }
 
 const isWarning = ({mark}) => mark == 'alarm' || mark == 'warning'
-const isCalm = finding => !isWarning(finding) && finding.mark != 'unknown'
+const isInformational = finding => !isWarning(finding) && finding.mark != 'unknown'
 const worstFirst = findings => [...findings].sort((one, other) => MARKS.indexOf(one.mark) - MARKS.indexOf(other.mark))
-const namesOf = decisions => [...new Set(decisions.map(each => each.name))].sort()
-const inWords = names => names.join(', ').replace(/, ([^,]*)$/, ' and $1')
-const countOf = (count, word) => `${count} ${word}${count == 1 ? '' : 's'}`
-const finding = (code, mark, says) => ({code, mark, says: shorten(says, MAX_FINDING_CHARS), quotes: []})
+const namesOf = decisions => [...new Set(decisions.map(decision => decision.name))].sort()
+const listNames = names => names.join(', ').replace(/, ([^,]*)$/, names.length > 2 ? ', and $1' : ' and $1')
+const countOf = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`
+const makeFinding = (code, mark, says) => ({code, mark, says: shorten(says, MAX_FINDING_CHARS), quotes: []})
 const requestersOf = ({signer, on_behalf_of: person}) => [signer, person ?? signer]
 
-/** Return the roles in which somebody can have a seat (C4, C5). */
-function seatsOf({request, rule}, {name, roles}) {
+/** Return the roles for which a signer's approval can count toward the quorum (C4, C5). */
+function eligibleRoles({request, rule}, {name, roles}) {
   const isLeftOut = !rule.requester_counts && requestersOf(request).includes(name)
   return isLeftOut ? [] : roles.filter(role => rule.quorum.some(need => need.role == role))
 }
 
-/** Return the approvals that a passkey counts beside (C6): of persons who have a seat, by their own keys. */
-function looksAt(task) {
-  const rejecting = namesOf(task.decisions.filter(each => each.kind == 'rejection'))
-  return task.decisions.filter(each =>
-    !each.byPasskey && !each.isMachine && !rejecting.includes(each.name) && seatsOf(task, each).length)
+/** Return the approvals that a passkey approval relies on (C6): those by eligible people who did not use a passkey. */
+function reviewsOf(task) {
+  const rejecting = namesOf(task.decisions.filter(decision => decision.kind == 'rejection'))
+  return task.decisions.filter(decision =>
+    !decision.byPasskey && !decision.isMachine && !rejecting.includes(decision.name) && eligibleRoles(task, decision).length)
 }
 
-/** What one machine has proved is its owner's word here: the page draws ✓ only for what it has checked. */
+/** Return a decision's findings. Verified findings become claims, because ✓ marks only what this page has verified. */
 function foundIn({kind, findings, isReadable}) {
   const file = findings && readJson(findings)
-  if (fits(file, FINDINGS)) return file.findings.map(each => each.mark == 'proved' ? {...each, mark: 'claim'} : each)
-  return kind == 'approval' || !isReadable ? [finding('findings-missing', 'alarm', 'The signed findings are missing or unreadable')] : []
+  if (fits(file, FINDINGS)) return file.findings.map(finding => finding.mark == 'proved' ? {...finding, mark: 'claim'} : finding)
+  return kind == 'approval' || !isReadable ? [makeFinding('findings-missing', 'alarm', 'The signed findings are missing or unreadable')] : []
 }
 
 function* findOnThisPhone(task) {
-  const {request, rule, decisions} = task, looks = looksAt(task), looked = namesOf(looks)
-  const seats = rule.quorum.reduce((sum, need) => sum + need.threshold, 0)
-  for (const flaw of task.flaws) yield finding('not-proved', 'alarm', flaw)
-  if (!looked.length) yield finding('too-few-looked', 'warning', 'Nobody has looked yet')
-  else if (looked.length == 1 && seats > 2) yield finding('too-few-looked', 'warning', `Only ${looked[0]} has looked`)
+  const {request, rule, decisions} = task, reviews = reviewsOf(task), reviewers = namesOf(reviews)
+  const required = rule.quorum.reduce((sum, need) => sum + need.threshold, 0)
+  for (const flaw of task.flaws) yield makeFinding('not-proved', 'alarm', flaw)
+  if (!reviewers.length) yield makeFinding('too-few-looked', 'warning', 'No one has reviewed this request on a computer yet')
+  else if (reviewers.length == 1 && required > 2) yield makeFinding('too-few-looked', 'warning', `Only ${reviewers[0]} has reviewed this request on a computer`)
 
-  const rejecting = namesOf(decisions.filter(each => each.kind == 'rejection'))
-  if (rejecting.length) yield finding('rejected', 'warning', `${inWords(rejecting)} rejected it`)
-  if (request.waivers.length) yield finding('waiver', 'warning', `Nobody has to check ${inWords(request.waivers)}`)
-  if (request.lifts.length) yield finding('lift', 'warning', `It lifts ${countOf(request.lifts.length, 'earlier revocation')} or hold`)
+  const rejecting = namesOf(decisions.filter(decision => decision.kind == 'rejection'))
+  if (rejecting.length) yield makeFinding('rejected', 'warning', `${listNames(rejecting)} rejected this request`)
+  if (request.waivers.length) yield makeFinding('waiver', 'warning', `The request waives these checks: ${listNames(request.waivers)}`)
+  const lifts = request.lifts.length
+  if (lifts) yield makeFinding('lift', 'warning', `The request lifts ${lifts} ${lifts == 1 ? 'hold or revocation' : 'holds or revocations'}`)
 
-  const warningsIn = some => some.flatMap(foundIn).filter(isWarning).map(each => each.code)
-  const all = warningsIn(looks).filter(code => code != COLLEAGUE_WARNED)
-  const silent = looked.filter(name => {
-    const own = warningsIn(looks.filter(each => each.name == name))
+  const warningsIn = approvals => approvals.flatMap(foundIn).filter(isWarning).map(finding => finding.code)
+  const all = warningsIn(reviews).filter(code => code != COLLEAGUE_WARNED)
+  const silent = reviewers.filter(name => {
+    const own = warningsIn(reviews.filter(review => review.name == name))
     return !own.includes(COLLEAGUE_WARNED) && all.some(code => !own.includes(code))
   })
-  if (silent.length) yield finding('disagreement', 'warning', `${inWords(silent)} did not sign every warning that others did`)
+  if (silent.length) yield makeFinding('disagreement', 'warning', `${listNames(silent)} did not report some warnings that other approvers reported`)
 
-  for (const {role, checks} of rule.quorum.filter(need => seatsOf(task, task.reader).includes(need.role))) {
-    if (checks.length && !looks.some(each => each.roles.includes(role))) {
-      yield finding('no-checks', 'unknown', `A phone cannot check ${inWords(checks)}: yours counts only beside a computer’s for ${role}`)
+  for (const {role, checks} of rule.quorum.filter(need => eligibleRoles(task, task.reader).includes(need.role))) {
+    if (checks.length && !reviews.some(review => review.roles.includes(role))) {
+      yield makeFinding('no-checks', 'unknown', `A phone cannot check ${listNames(checks)}, so its approval counts only if someone also approves for ${role} on a computer`)
     }
   }
 }
 
-/** Return each finding once, with the names of those who signed it; without names, the page has found it. */
+/** Return the distinct findings. `by` lists the signers of each finding, and is empty for the page's own findings. */
 function gatherFindings(task) {
-  const found = new Map(Array.from(findOnThisPhone(task), each => [canonical(each), {...each, by: []}]))
-  for (const decision of task.decisions.filter(each => !each.byPasskey)) {
-    for (const each of foundIn(decision)) {
-      const same = canonical(each), {by} = found.get(same) ?? {by: null}
-      if (!by) found.set(same, {...each, by: [decision.name]})
+  const found = new Map(Array.from(findOnThisPhone(task), finding => [canonical(finding), {...finding, by: []}]))
+  for (const decision of task.decisions.filter(({byPasskey}) => !byPasskey)) {
+    for (const finding of foundIn(decision)) {
+      const key = canonical(finding), {by} = found.get(key) ?? {by: null}
+      if (!by) found.set(key, {...finding, by: [decision.name]})
       else if (by.length && !by.includes(decision.name)) by.push(decision.name)
     }
   }
   return worstFirst(found.values())
 }
 
-/** Return the attachment's content: what was shown, and whose approvals. */
+/** Return the findings attachment for an approval. It records what the page showed, and whose reviews that came from. */
 function writeFindings(task, shown) {
-  const looked = namesOf(looksAt(task)), all = shown.map(({by, ...each}) => each)
-  const last = [finding('on-phone', 'fact', `Shown on a phone, with the findings of ${inWords(looked) || 'nobody'}`)]
+  const reviewers = namesOf(reviewsOf(task)), all = shown.map(({by, ...finding}) => finding)
+  const last = [makeFinding('on-phone', 'fact', `Reviewed on a phone, which showed the findings of ${listNames(reviewers) || 'no other approver'}`)]
   if (all.length >= MAX_FINDINGS) {
-    const left = all.splice(MAX_FINDINGS - 2)
-    last.push(finding('more-findings', isCalm(left[0]) ? 'fact' : left[0].mark, `${left.length} more findings were omitted`))
+    const omitted = all.splice(MAX_FINDINGS - 2)
+    last.push(makeFinding('more-findings', isInformational(omitted[0]) ? 'fact' : omitted[0].mark, `${omitted.length} more findings were omitted`))
   }
   return canonical({_type: FINDINGS._type, findings: worstFirst([...all, ...last])})
 }

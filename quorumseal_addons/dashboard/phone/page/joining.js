@@ -1,4 +1,4 @@
-// ---- Joining: the key of the invitation and a new passkey sign an enrollment, which then waits for the root
+// ---- Joining. The invitation's key and a new passkey both sign an enrollment. The policy administrators then add the passkey.
 
 async function openInvitationKey(organisation, name, code) {
   const seed = await hash(join(utf8(`quorumseal-invitation/v1\n${organisation}\n${name}\n`), fromBase64(code)))
@@ -10,7 +10,7 @@ async function openInvitationKey(organisation, name, code) {
   }
 }
 
-/** Each invitation makes a passkey of its own, so that no link can overwrite one that the policy lists. */
+/** Create a passkey. Each invitation has its own user ID, so that a link cannot overwrite an enrolled passkey. */
 async function makePasskey(organisation, name, invitation) {
   const shown = `${name}, ${new Date().toISOString().slice(0, 10)}`
   const {rawId, response} = await navigator.credentials.create({publicKey: {
@@ -23,41 +23,41 @@ async function makePasskey(organisation, name, invitation) {
   return {credential: rawId, key}
 }
 
-/** Return what `policy edit` shows for a passkey, after "SHA256:". */
+/** Return the passkey's fingerprint, as `quorumseal policy edit` shows it after "SHA256:". */
 async function fingerprintOf(key) {
   const parts = [utf8('sk-ecdsa-sha2-nistp256@openssh.com'), utf8('nistp256'), fromBase64(key.public).slice(-65), utf8(location.hostname)]
   return toBase64(await hash(join(...parts.map(sshString)))).replace('=', '')
 }
 
-/** Return the fingerprints that were made here. The coordinator is not asked: it could name a thief's key. */
-function madeHere() {
-  try { return localStorage } catch { return {} }  // people can forbid it
+/** Return the fingerprints that this browser has saved. A malicious coordinator could name an attacker's key instead. */
+function savedFingerprints() {
+  try { return localStorage } catch { return {} }  // The user may have disabled storage.
 }
 
 async function openInvitation(organisation, name, code) {
   showHeader(organisation, name)
-  if (!window.PublicKeyCredential) throw new Problem(`This browser has no passkeys: ${BROWSER}`)
+  if (!window.PublicKeyCredential) throw new UserFacingError(`This browser does not support passkeys. To join, ${BROWSER}`)
   const invitation = await openInvitationKey(organisation, name, code).catch(() => {
-    throw new Problem('This browser is too old to join. Update it, or open the link on another device.')
+    throw new UserFacingError('This browser is too old to accept the invitation. Update it, or open the link on another device.')
   })
-  const id = (await idOf(invitation.key)).slice(7), made = madeHere()
-  if (made[id]) return showFingerprint(made[id])
-  await callCoordinator(`invitations/${id}`)  // a link that is over makes no passkey
-  showScreen(`Welcome, ${name}`, under(`Here you get a passkey, to decide on releases of ${organisation}. It stays with you.`))
-  tell('Your device asks twice for your finger, face or PIN.')
+  const id = (await idOf(invitation.key)).slice(7), saved = savedFingerprints()
+  if (saved[id]) return showFingerprint(saved[id])
+  await callCoordinator(`invitations/${id}`)  // Do not create a passkey if the invitation is no longer valid.
+  showScreen(`Welcome, ${name}`, subtitle(`Create a passkey to approve or reject releases for ${organisation}. Only its public key is sent to the coordinator.`))
+  setStatus('Your device will ask twice for your fingerprint, face, or PIN.')
   let passkey
-  offer('Make my passkey', async () => {
-    passkey ??= await makePasskey(organisation, name, invitation.key)  // some browsers demand a tap for each question
+  offer('Create my passkey', async () => {
+    passkey ??= await makePasskey(organisation, name, invitation.key)  // Some browsers need a second tap, which reuses the passkey.
     const {key, credential} = passkey, payload = writePayload('enrollment', {organisation, name, key, voucher: invitation.key, is_spare: false})
     const signed = [[invitation.key, await invitation.sign(payload)], [key, await signWithPasskey(payload, credential)]]
     await callCoordinator('enrollments', {envelope: await writeEnvelope(payload, ...signed), attachments: []})
     const fingerprint = await fingerprintOf(key)
     showFingerprint(fingerprint)
-    made[id] = fingerprint
+    saved[id] = fingerprint
   }, 'main signs')
 }
 
 function showFingerprint(fingerprint) {
-  showScreen('Now call the colleague who adds you', under('Read this code to them. If their screen shows the same, they add you.'),
-    element('p', 'code', fingerprint.match(/.{1,4}/g).join(' ')), under('After that, you get a message when a release waits for you.'))
+  showScreen('Now call your policy administrator', subtitle('Read this key fingerprint to them. They should add you only if their screen shows the same one.'),
+    element('p', 'code', fingerprint.match(/.{1,4}/g).join(' ')), subtitle('After they add you, you will be notified when a request needs approval from your role.'))
 }

@@ -1,4 +1,4 @@
-// ---- Signatures of format 1: the passkey's own, and those of colleagues
+// ---- Creating passkey signatures, and verifying other signers' signatures, in version 1 of the signed format
 
 const PAYLOAD_TYPE = 'application/vnd.in-toto+json'
 const PASSKEY = 'passkey-ecdsa-p256-sha256'
@@ -6,24 +6,24 @@ const TOUCHED = 1
 const signedBytes = payload => join(utf8(`DSSEv1 ${PAYLOAD_TYPE.length} ${PAYLOAD_TYPE} ${payload.length} `), payload)
 const idOf = key => digestOf(utf8(key.public))
 const numbersOfDer = der => [der.slice(4, 4 + der[3]), der.slice(6 + der[3])]
-const sideBySide = numbers => join(...numbers.map(number => join(new Uint8Array(32), number).slice(-32)))
+const rawSignatureOf = numbers => join(...numbers.map(number => join(new Uint8Array(32), number).slice(-32)))
 
-/** What `ssh-keygen -Y` signs; so it can check an authenticator's signature, too. */
+/** Return the bytes that `ssh-keygen -Y` signs. Using this format lets OpenSSH verify an authenticator's signature. */
 const signedByOpenssh = async payload => join(utf8('SSHSIG'),
   ...[utf8('quorumseal'), [], utf8('sha512'), await hash(signedBytes(payload), 'SHA-512')].map(sshString))
 
-/** Return a signature's bare form, and the bytes that it is about. */
+/** Return the raw signature for WebCrypto, and the bytes that it signs. Throws if the authenticator data is invalid. */
 async function unwrap({scheme, application}, payload, signature) {
   const isEd = scheme.endsWith('ed25519')
-  if (!application) return [isEd ? signature : sideBySide(numbersOfDer(signature)), signedBytes(payload)]
+  if (!application) return [isEd ? signature : rawSignatureOf(numbersOfDer(signature)), signedBytes(payload)]
   const [numbers, rest] = splitSsh(splitSsh(signature)[1]), head = rest.slice(0, 5)
-  const bare = isEd ? numbers : sideBySide([splitSsh(numbers)[0], splitSsh(splitSsh(numbers)[1])[0]])
+  const bare = isEd ? numbers : rawSignatureOf([splitSsh(numbers)[0], splitSsh(splitSsh(numbers)[1])[0]])
   const asked = await signedByOpenssh(payload)
-  if (!(head[0] & TOUCHED)) throw new Error('not touched')
+  if (!(head[0] & TOUCHED)) throw new Error('the user presence flag is not set')
   if (scheme != PASSKEY) return [bare, join(await hash(utf8(application)), head, await hash(asked))]
   const [client, extensions] = splitSsh(splitSsh(rest.slice(5))[1])
   const {type, challenge, origin} = JSON.parse(new TextDecoder().decode(client))
-  if (type != 'webauthn.get' || origin != application || toHex(fromBase64(challenge)) != toHex(asked)) throw new Error('another')
+  if (type != 'webauthn.get' || origin != application || toHex(fromBase64(challenge)) != toHex(asked)) throw new Error('wrong client data')
   return [bare, join(await hash(utf8(new URL(application).hostname)), head, splitSsh(extensions)[0], await hash(client))]
 }
 
@@ -35,7 +35,7 @@ async function hasSigned(key, payload, signature) {
   } catch { return false }
 }
 
-/** Return the signature as OpenSSH writes it. Without a credential, the person chooses among theirs. */
+/** Sign a payload and return the signature in OpenSSH's format. Without `credential`, the user chooses a passkey. */
 async function signWithPasskey(payload, credential) {
   const {response} = await navigator.credentials.get({publicKey: {
     challenge: await signedByOpenssh(payload), rpId: location.hostname, userVerification: 'required',
@@ -47,7 +47,7 @@ async function signWithPasskey(payload, credential) {
     sshString(join(...numbers.map(sshString))), device.slice(32, 37), ...rest.map(sshString)))
 }
 
-/** Return an envelope, from pairs of a key and its signature. */
+/** Return a DSSE envelope for a payload. Each further argument is a pair of a key and its signature. */
 async function writeEnvelope(payload, ...signed) {
   const signatures = await Promise.all(signed.map(async ([key, sig]) => ({keyid: await idOf(key), sig})))
   signatures.sort((one, other) => one.keyid < other.keyid ? -1 : 1)

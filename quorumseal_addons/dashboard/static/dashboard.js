@@ -1,42 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps a page as new as the log, and copies commands.  Without it a page is the same, once loaded again.
+// Refreshes the page when the log changes, and adds copy buttons to commands. The dashboard also works without it.
 "use strict";
 (() => {
   const EVERY = 2000, AT_LEAST_EVERY = 60000, FOCUSABLE = "main :is(a, button)";
-  const REST = 20; // so an open page takes a twentieth of the coordinator's time at most
+  const REST = 20; // Waiting 20 times as long as a refresh took limits the load that each open page causes.
   const root = document.documentElement, news = document.getElementById("news");
   let loaded = Date.now();
 
   const get = (address, type) => new Promise((done) => {
     const request = new XMLHttpRequest();
-    request.responseType = type; // a document is parsed, never run
+    request.responseType = type; // A "document" response is parsed, but its scripts never run.
     request.timeout = 15000;
     request.onloadend = () => done(request.status === 200 ? request.response : null);
     request.open("GET", address);
     request.send();
   });
 
-  const take = (page, size) => {
+  const update = (page, size) => {
     const focused = [...document.querySelectorAll(FOCUSABLE)].indexOf(document.activeElement);
     for (const part of ["main", "footer"]) {
       const old = document.querySelector(part), newer = page.querySelector(part);
       if (!newer || newer.isEqualNode(old)) continue;
       old.replaceWith(document.importNode(newer, true));
-      if (part === "main" && size !== root.dataset.size) news.textContent = "This page has news";
+      if (part === "main" && size !== root.dataset.size) news.textContent = "This page was updated";
     }
     document.querySelectorAll(FOCUSABLE)[focused]?.focus({ preventScroll: true });
     root.dataset.size = page.documentElement.dataset.size;
     loaded = Date.now();
   };
 
-  const look = async () => {
+  const poll = async () => {
     news.textContent = "";
     const begun = Date.now(), size = document.hidden ? null : await get("/size", "text");
     if (size && (size !== root.dataset.size || Date.now() - loaded > AT_LEAST_EVERY)) {
       const page = await get(location.href, "document");
-      if (page) take(page, size);
+      if (page) update(page, size);
     }
-    setTimeout(look, Math.max(EVERY, REST * (Date.now() - begun)));
+    setTimeout(poll, Math.max(EVERY, REST * (Date.now() - begun)));
   };
 
   document.addEventListener("click", async (event) => {
@@ -48,5 +48,5 @@
     setTimeout(() => button.classList.remove("copied"), EVERY);
   });
   root.classList.toggle("can-copy", Boolean(navigator.clipboard));
-  if (root.dataset.size !== "0") setTimeout(look, EVERY);
+  if (root.dataset.size !== "0") setTimeout(poll, EVERY);
 })();
