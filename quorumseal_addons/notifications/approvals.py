@@ -17,7 +17,7 @@ _CODES: Final = {
     "new code runs automatically": "autostart plug-in new-entry-point",
     "code that runs automatically changed": "changed-script changed-run-file other-command other-settings",
     "the code contains a new network address": "new-address package-address",
-    "settings that control what npm publishes or installs changed": "publish-config package-name npm-settings",
+    "settings for what npm publishes or installs changed": "publish-config package-name npm-settings",
     "the package's top-level directory changed": "top-directory",
     "files were inspected without a sandbox": "no-sandbox",
     "the release has a new dependency": "new-package",
@@ -45,7 +45,7 @@ _CODES: Final = {
     "the release is revoked, on hold, or was never approved": "stopped never-released",
     "the request waives a check": "waiver",
     "the request lifts a revocation or a hold": "lift lift-unknown",
-    "someone rejected this or an earlier request, or there was a hold": "rejected rejected-before held-before",
+    "this or an earlier request was rejected, or there was a hold": "rejected rejected-before held-before",
     "the name or version may be misleading": "lower-version look-alike-version look-alike-name",
 }
 _KINDS: Final = {code: description for description, codes in _CODES.items() for code in codes.split()}

@@ -21,6 +21,10 @@ from quorumseal_addons.notifications.reminders import find_calendar, in_working_
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """How many days before the policy expires the administrators are reminded."""
 _MAX_LISTED_RELEASES: Final = 10
+_BLOCKED_KEY_TEXT: Final = (
+    "Approvals that this key signed no longer count toward open requests."
+    " The policy administrators must revoke or unblock the key."
+)
 _BACKLOG_MESSAGES: Final = {
     "resume": (
         "Resume {} after a policy change",
@@ -69,10 +73,7 @@ def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]
                     at=logged.entry.at,
                     to=everybody(state),
                     subject=f"A key that belongs to {name} was blocked",
-                    paragraphs=(
-                        "Approvals that this key signed no longer count toward open requests."
-                        " The policy administrators must revoke or unblock the key.",
-                    ),
+                    paragraphs=(_BLOCKED_KEY_TEXT,),
                     command="quorumseal policy show",
                 )
 

@@ -121,7 +121,7 @@ class ReleaseEvents:
         return notice
 
     def _find_stop_time(self) -> datetime:
-        """Return when the release became invalid, perhaps through a policy or another version's revocation."""
+        """Return when the release became invalid, which a policy or a related revocation can cause."""
         times = [self._ceremony.chain[-1].entry.at]
         if self._record.verdict.condition in _LOST_WITH_KEY_OR_LOG:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]

@@ -106,5 +106,5 @@ def test_only_who_has_signed_in_reads_pages_also_by_way_of_the_phones_path(
             assert (fetch(address, path, COOKIE)[0], fetch(address, path)) == (200, (403, "Sign in")), path
         assert fetch(address, "/oauth2/callback") == (403, "Sign in")
         assert fetch(address, "/phone/../releases") == (403, "Sign in")
-        assert fetch(address, "/releases/../phone/x") == (404, "there is no such page\n")
-        assert fetch(address, "/releases/..%2fphone/x") == (404, "there is no such page\n")
+        assert fetch(address, "/releases/../phone/x") == (404, "Page not found.\n")
+        assert fetch(address, "/releases/..%2fphone/x") == (404, "Page not found.\n")

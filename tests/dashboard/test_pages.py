@@ -21,34 +21,38 @@ from tests.harness.org_with_findings import OrgWithFindings
     [
         (
             "/releases",
-            "3 are waiting. widget 2.3 was released by break-glass, and must be ratified by 13 Feb",
+            "3 items are waiting for action. widget 2.3 is a break-glass release,"
+            " and must be ratified by 13 Feb",
         ),
         (
             "/releases",
             "widget 2.4 Waiting A new script runs at installation and 1 more a 1 of 2 carol or dan",
         ),
-        ("/releases", "Released 5 of 6 that ended Despite a warning 1 of 5 By break-glass 1 not ratified"),
-        ("/releases", "3 h 05 median of 4 ordinary"),
-        ("/releases", "widget 2.2 Rejected Not looked into rejected by carol"),
-        ("/releases", "widget 1.0 Published 7 files changed alice, carol 1 Feb 4 h 05"),
-        ("/releases?month=2024-01", "No release was decided"),
-        ("/releases/widget/2.4", "alice found the first, and approved anyway"),
-        ("/releases/widget/2.4", "Was shown A new script runs at installation , 1 of 412 tests failed"),
+        (
+            "/releases",
+            "Approved 5 of 6 completed Approved with warnings 1 of 5 Break-glass releases 1 not ratified",
+        ),
+        ("/releases", "3 h 05 median of 4 regular releases"),
+        ("/releases", "widget 2.2 Rejected No signed findings rejected by carol"),
+        ("/releases", "widget 1.0 Approved 7 files changed alice, carol 1 Feb 4 h 05"),
+        ("/releases?month=2024-01", "No release requests were completed"),
+        ("/releases/widget/2.4", "alice reported the first warning and approved anyway"),
+        ("/releases/widget/2.4", "Accepted: A new script runs at installation , 1 of 412 tests failed"),
         ("/releases/widget/2.4", "carol or dan , to review and approve it: quorumseal approve widget@2.4"),
-        ("/releases/widget/2.5", "Nobody has looked yet"),
+        ("/releases/widget/2.5", "No one has signed any findings yet"),
         ("/releases/widget/2.3", "valid only until 13 Feb 2024"),
         ("/releases/widget/2.3", "Ratification 1 of 2"),
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
-        ("/releases/widget/2.2", "Security 0 of 1 Nobody approved"),
-        ("/people", "alice engineering root, witness SHA256:"),
-        ("/people", "alice and bob changed the policy 9 Feb Needs attention"),
-        ("/audit", "4 things to explain"),
-        ("/audit", "It also lists extended deadlines"),
-        ("/audit", "widget 2.0 · alice and carol approved the release despite 1 warning 5 Feb 1 of 412"),
-        ("/audit?month=2024-01", "The coordinator lists no exception"),
-        ("/search?find=widget@2.1", "Found 1"),
-        ("/search?find=bob", "Found 1 Release Outcome Findings Approved by Date Took widget 2.3"),
-        ("/search?find=0814305f8cfb", "Found 1 Release Outcome Findings Approved by Date Took widget 2.4"),
+        ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
+        ("/people", "alice engineering administrator, witness SHA256:"),
+        ("/people", "alice and bob changed the policy 9 Feb Change the release rule"),
+        ("/audit", "The coordinator reports 4 exceptions"),
+        ("/audit", "it also lists extended deadlines"),
+        ("/audit", "widget 2.0 · alice and carol approved the release and accepted 1 warning 5 Feb 1 of 412"),
+        ("/audit?month=2024-01", "The coordinator reports no exceptions"),
+        ("/search?find=widget@2.1", "Results 1"),
+        ("/search?find=bob", "Results 1 Release Outcome Findings Approved by Date Took widget 2.3"),
+        ("/search?find=0814305f8cfb", "Results 1 Release Outcome Findings Approved by Date Took widget 2.4"),
         ("/releases.csv", "widget@2.0,published,no,alice carol,1,425"),
     ],
 )
@@ -69,7 +73,13 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
     org.release("1.2", waivers=names("scan"), witness="")
     org.block("dan", "alice bob")
     expected = {
-        "/releases": ("This is a demo", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
+        "/releases": (
+            "This is a demo",
+            "1.0 No longer valid",
+            "1.1 Revocation",
+            "to cosign the log",
+            "with an exception",
+        ),
         "/releases/widget/1.0": (
             "its break-glass approval expired",
             "quorumseal request widget@1.0",
@@ -77,14 +87,18 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
         ),
         "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 is waiting"),
         "/releases/widget/1.2": ("as soon as a witness cosigns", "quorumseal wait widget@1.2"),
-        "/audit?month=2024-01": ("not ratified; no report yet",),
-        "/audit": ("carol had rejected it", "Waivers and lifts 2", "bob asked to block keys of dan"),
+        "/audit?month=2024-01": ("not ratified; incident report missing",),
+        "/audit": (
+            "carol rejected an earlier request",
+            "Waivers and lifts 2",
+            "bob requested a block on dan's keys",
+        ),
         "/people": ("blocked",),
     }
     with showing(org) as pages:
         for path, texts in expected.items():
             text = pages.get(path).text
-            assert [each for each in texts if each not in text] == [], text
+            assert [phrase for phrase in texts if phrase not in text] == [], text
 
 
 def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
@@ -94,8 +108,8 @@ def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> Non
     org.look()
     with showing(org) as pages:
         audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
-    assert "alice approved the release despite 1 warning; carol despite 2 warnings" in audit
-    assert "alice and carol found the first, and approved anyway" in release
+    assert "alice approved the release and accepted 1 warning; carol accepted 2 warnings" in audit
+    assert "alice and carol reported the first warning and approved anyway" in release
 
 
 def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
@@ -118,7 +132,7 @@ def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> 
     asked = org.approve(org.ask(), "carol", notes=org.found(SCRIPT))
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
-            everything = "".join(pages.get(each).html for each in (*HOSTILE_PATHS, "/search?find=widget"))
+            everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
         shown = ("postinstall" in everything, asked.digest[7:] in everything)
         assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, behind_sign_in)
 
@@ -165,5 +179,9 @@ def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pyt
     with showing(busy_month()) as pages:
         releases, audit = pages.get("/releases").text, pages.get("/audit").text
         assert pages.get("/releases.csv").status == 500
-    assert ("too long" in releases, "that ended" in releases) == (True, False)
-    assert ("too long" in audit, "to explain" in audit, "None found" in audit) == (True, False, False)
+    assert ("too many" in releases, " completed" in releases) == (True, False)
+    assert ("too many" in audit, "coordinator reports" in audit, "None found" in audit) == (
+        True,
+        False,
+        False,
+    )

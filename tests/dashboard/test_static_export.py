@@ -27,7 +27,7 @@ def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str
     pages = {path.name: path.read_text() for path in Path("pack/pages").glob("*.html")}
     assert "Approved with warnings <span>1" in pages["index.html"]
     assert "audit check DIRECTORY --trust" in pages["index.html"]
-    assert sum("postinstall" in each for name, each in pages.items() if name.startswith("release-")) == 1
+    assert sum("postinstall" in html for name, html in pages.items() if name.startswith("release-")) == 1
     assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1
     assert not any("<script" in page or 'href="/' in page for page in pages.values())
     assert "does not match" not in run(CHECK).text

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An org with a courier on its own clock, and real receivers on loopback."""
+"""An org with a dispatcher on its own clock, and real receivers on loopback."""
 
 import socket
 import ssl
@@ -49,7 +49,7 @@ class FakeChannel:
 
 
 class NotificationHarness(OrgWithFindings):
-    """It is its courier's host."""
+    """It is its dispatcher's host."""
 
     def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
         super().__init__(**changes)
@@ -60,14 +60,16 @@ class NotificationHarness(OrgWithFindings):
             self.told()
 
     def restart(self) -> None:
-        settings = NotificationSettings(channels={"inbox": self.inbox}, pages="https://releases.acme.example")
-        self.courier = ChannelDispatcher(cast(SubscriberHost, self.host), settings, "inbox")
+        settings = NotificationSettings(
+            channels={"inbox": self.inbox}, dashboard="https://releases.acme.example"
+        )
+        self.dispatcher = ChannelDispatcher(cast(SubscriberHost, self.host), settings, "inbox")
 
     def told(self, after: timedelta = timedelta(0)) -> dict[str, str]:
         """Let time pass, and return the new subjects with their recipients."""
         self.wait(after)
         self.inbox.messages.clear()
-        while self.courier.work():
+        while self.dispatcher.work():
             pass
         subjects = {message.subject for message in self.inbox.messages}
         return {
@@ -83,7 +85,7 @@ class NotificationHarness(OrgWithFindings):
 
 
 class FakeHost:
-    """What a courier uses of its coordinator."""
+    """What a dispatcher uses of its coordinator."""
 
     def __init__(self, org: NotificationHarness) -> None:
         self.org, self.is_serving = org, True

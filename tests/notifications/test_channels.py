@@ -30,7 +30,7 @@ from tests.harness.database_org import eventually
 from tests.harness.grpc_org import GrpcOrg
 from tests.notifications.harness import mail_receiver, web_receiver
 
-SECRETS = [f"whsec_{b64encode(bytes([each]) * 24).decode()}" for each in range(3)]
+SECRETS = [f"whsec_{b64encode(bytes([byte]) * 24).decode()}" for byte in range(3)]
 MESSAGE = Message(
     id="ab" * 32,
     organisation="acme",
@@ -44,7 +44,7 @@ MESSAGE = Message(
         paragraphs=("rita asks <!channel>.", "It waits for you."),
     ),
     to=("alice",),
-    subject="Decide on widget 1.0",
+    subject="Please review widget 1.0",
     command="quorumseal review widget@1.0",
     link=f"https://approve.acme.example/#{'0' * 64}/alice",
 )
@@ -85,10 +85,10 @@ def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: 
         table = f'{MAIL}{LOGIN}server = "127.0.0.1:{server.port}"\nsecurity = "{security}"\n'
         assert "cannot be trusted" in failure_of(channel_of(tmp_path, table, "hunter2"))
         table += 'authorities = "ca.pem"'
-        assert failure_of(channel_of(tmp_path, table, "wrong")) == "the mail server answers 535"
+        assert failure_of(channel_of(tmp_path, table, "wrong")) == "the SMTP server returned code 535"
         channel_of(tmp_path, table, "hunter2").deliver(MESSAGE, at=datetime.now(UTC))
     (mail,) = server.mails
-    assert (mail["To"], mail["Subject"]) == ("alice@acme.example", "Decide on widget 1.0")
+    assert (mail["To"], mail["Subject"]) == ("alice@acme.example", "Please review widget 1.0")
     assert mail["Message-ID"] == f"<{MESSAGE.id}@acme.example>"
     paragraphs = mail.get_content().strip().split("\r\n\r\n")
     assert paragraphs == [*MESSAGE.notification.paragraphs, f"    {MESSAGE.command}", MESSAGE.link]
@@ -98,16 +98,16 @@ def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: 
 def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_path: Path) -> None:
     with mail_receiver() as server:
         table = f'{MAIL}server = "127.0.0.1:{server.port}"\n'
-        assert "no mail is sent" in failure_of(channel_of(tmp_path, table + 'security = "starttls"'))
+        assert "cannot send email" in failure_of(channel_of(tmp_path, table + 'security = "starttls"'))
         assert not server.mails
         server.answer = "452 hunter2"
         reason = failure_of(channel_of(tmp_path, table + 'security = "plain"'))
-    assert reason == "the mail server refuses alice's mail with 452"
+    assert reason == "the SMTP server rejected alice's email with code 452"
 
 
 def test_a_mail_server_that_is_down_is_said_to_be(tmp_path: Path) -> None:
     channel = channel_of(tmp_path, f'{MAIL}server = "127.0.0.1:1"\nsecurity = "plain"')
-    assert failure_of(channel) == "no mail is sent (Connection refused)"
+    assert failure_of(channel) == "cannot send email (Connection refused)"
 
 
 def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> None:
@@ -125,7 +125,7 @@ def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> N
         assert isinstance(channel, EmailChannel)
         assert (
             failure_of(replace(channel, login=("a", "b")))
-            == "no mail is sent (the server sent an invalid response)"
+            == "cannot send email (the server sent an invalid response)"
         )
 
 
@@ -154,8 +154,8 @@ def test_a_chat_gets_one_message_for_all_with_no_mention_and_nothing_to_press(tm
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, SLACK, receiver.url)
         channel.deliver(MESSAGE, at=datetime.now(UTC))
-    assert [each["text"]["text"] for each in json.loads(receiver.got[0][1])["blocks"]] == [
-        "Decide on widget 1.0\nFor alice: rita asks &lt;!channel&gt;.",
+    assert [block["text"]["text"] for block in json.loads(receiver.got[0][1])["blocks"]] == [
+        "Please review widget 1.0\nFor alice: rita asks &lt;!channel&gt;.",
         f"<{MESSAGE.link}>",
         f"`{MESSAGE.command}`",
     ]
@@ -181,12 +181,12 @@ def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
     [
         ('kind = "pigeon"', "", "kind"),
         (f'{MAIL}server = "mail"\nsecurity = "tls"', "", "HOST:PORT"),
-        (f'{MAIL}{LOGIN}server = "mail:25"\nsecurity = "plain"', "hunter2", "where there is a password"),
+        (f'{MAIL}{LOGIN}server = "mail:25"\nsecurity = "plain"', "hunter2", "a password is configured"),
         (f'{MAIL}{LOGIN}server = "mail:25"\nsecurity = "tls"', "hunter2ä", "ASCII"),
-        (f'{MAIL}server = "mail:25"\nsecurity = "tls"\nto.bob = "b@x\\nBcc: c@x"', "", "one mail address"),
+        (f'{MAIL}server = "mail:25"\nsecurity = "tls"\nto.bob = "b@x\\nBcc: c@x"', "", "one email address"),
         (f'{WEBHOOK}url = "https://x"', "hunter2", "whsec_"),
         (f'{WEBHOOK}url = "https://x"', "\n".join(SECRETS), "whsec_"),
-        (f'{WEBHOOK}url = "https://x"\ncolour = 1', SECRETS[0], "color"),
+        (f'{WEBHOOK}url = "https://x"\ncolor = 1', SECRETS[0], "color"),
         (SLACK, "ftp://hunter2", "http or https"),
         (f'{SLACK}authorities = "secret"', "hunter2", "certificates"),
     ],
@@ -216,9 +216,9 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
             stop.set()
         service.join()
     assert {message["Subject"] for message in mail.mails} == {
-        "Decide on widget 1.0",
-        "Decide on widget 2.0",
-        "Decide on a new policy for acme",
+        "Please review widget 1.0",
+        "Please review widget 2.0",
+        "Review a proposed policy for acme",
     }
 
 

@@ -13,8 +13,8 @@ def test_newly_switched_on_it_tells_what_is_open_and_nothing_of_the_past() -> No
     org.reject(org.ask(version="3.0"), "dan")
     org.change()
     org.ask(version="4.0")
-    assert org.told(MINUTE) == {"Decide on widget 4.0": "alice bob carol dan"}
-    org.release("2.0", "revoke")  # it makes the courier look at all releases of the product
+    assert org.told(MINUTE) == {"Please review widget 4.0": "alice bob carol dan"}
+    org.release("2.0", "revoke")  # it makes the dispatcher look at all releases of the product
     assert org.told() == {"Do not use widget 2.0": EVERYBODY}
 
 
@@ -22,11 +22,11 @@ def test_a_full_mailbox_holds_up_no_other_and_a_restart_loses_and_doubles_nothin
     org = NotificationHarness()
     org.inbox.full = {"bob"}
     org.ask()
-    assert org.told() == {"Decide on widget 1.0": "alice carol dan"}
+    assert org.told() == {"Please review widget 1.0": "alice carol dan"}
     assert org.host.troubles == {"widget@1.0 by inbox": "notifications for widget@1.0 by inbox: it refuses"}
     org.inbox.full = set()
     org.restart()
-    assert org.told() == {"Decide on widget 1.0": "bob"}
+    assert org.told() == {"Please review widget 1.0": "bob"}
     assert not org.host.troubles
 
 
@@ -61,7 +61,7 @@ def test_a_standby_sends_nothing_until_it_takes_over() -> None:
     org.ask(version="2.0")
     assert org.told() == {}
     org.host.is_serving = True
-    assert org.told() == {"Decide on widget 2.0": "alice bob carol dan"}
+    assert org.told() == {"Please review widget 2.0": "alice bob carol dan"}
 
 
 def test_a_break_glass_goes_before_a_backlog() -> None:
@@ -77,4 +77,4 @@ def test_the_operator_learns_who_would_not_hear_of_a_break_glass() -> None:
     org = NotificationHarness()
     org.inbox.unknown |= {"dan"}
     org.told(MINUTE)
-    assert "dan would not hear of a break-glass" in org.host.troubles["members"]
+    assert "dan would not be notified of a break-glass release" in org.host.troubles["members"]

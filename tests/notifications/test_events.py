@@ -20,14 +20,14 @@ from tests.notifications.harness import EVERYBODY, NotificationHarness
 
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
 MONDAY = datetime(2026, 11, 23, 9, tzinfo=UTC)
-IN_EVERYONE = tuple(replace(each, roles=each.roles | {"everyone"}) for each in POLICY.signers)
+IN_EVERYONE = tuple(replace(member, roles=member.roles | {"everyone"}) for member in POLICY.signers)
 WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
 def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT)
     org.ask()
-    assert org.told() == {"Decide on widget 1.0": "alice bob carol dan"}
+    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
     assert org.message("carol").command == "quorumseal review widget@1.0"
     assert org.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
     assert org.told(HOUR) == {}
@@ -37,7 +37,7 @@ def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_
     org = NotificationHarness()
     org.release()
     org.ask("alice", "revoke")
-    subject = "Urgent: decide whether to revoke widget 1.0"
+    subject = "Urgent: review the revocation of widget 1.0"
     assert org.told() == {subject: "bob carol dan"}
     assert org.told(MINUTE) == {subject: "alice"}
 
@@ -45,20 +45,20 @@ def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_
 def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
     org = NotificationHarness(signers=WITH_PHONE)
     asked = org.ask(notes=org.because("LURE"))
-    assert org.told() == {"Decide on widget 1.0": "alice bob carol dan"}
+    assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
     found = (
         Finding(code=code, mark=Severity.CRITICAL, says="LURE", quotes=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
     org.approve(asked, "alice", notes=org.found(*found, why="LURE"))
-    assert org.told() == {"Decide on widget 1.0: 3 warnings": "erin"}
+    assert org.told() == {"Please review widget 1.0: 3 warnings": "erin"}
     message = org.message("erin")
     assert message.notification.paragraphs[0].splitlines()[1:] == [
-        "alice approved despite 3 warnings.",
-        "Approvers were warned:",
+        "alice approved and accepted 3 warnings.",
+        "The approvers saw these kinds of warnings:",
         "  - a new script runs at installation",
         "  - a test failed",
-        "  - a warning of another kind",
+        "  - another warning (open the request for details)",
     ]
     assert "lure" not in repr(message).lower()
     assert (message.link or "").endswith(f"/#{asked.digest.removeprefix('sha256:')}/erin")
@@ -78,29 +78,29 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
     all_of_them = "alice audit bob carol dan erin rita"
     asked = org.ask(action="break-glass", notes=org.because("LURE"))
     assert org.told() == {
-        "Break-glass: decide now on widget 1.0": "alice bob carol dan",
-        "Break-glass: widget 1.0 is asked for": "audit erin rita",
+        "Break-glass: review widget 1.0 now": "alice bob carol dan",
+        "Break-glass: widget 1.0 was requested": "audit erin rita",
     }
     org.approve(asked)
     assert org.told() == {
-        "Break-glass: widget 1.0 goes out at 02:11 UTC unless you veto": "bob dan erin",
-        "Break-glass: widget 1.0 goes out at 02:11 UTC unless somebody vetoes": "alice audit carol rita",
+        "Break-glass: widget 1.0 can be vetoed by you until 02:11 UTC": "bob dan erin",
+        "Break-glass: widget 1.0 can be vetoed until 02:11 UTC": "alice audit carol rita",
     }
     assert (org.message("erin").link or "").endswith("/erin")
     assert "LURE" not in repr(org.inbox.messages)
     org.wait(10 * MINUTE)
-    assert org.told(MINUTE) == {"Break-glass waits for a witness: widget 1.0": all_of_them}
+    assert org.told(MINUTE) == {"Break-glass release is waiting for a witness: widget 1.0": all_of_them}
     org.look()
-    counts = "Break-glass: widget 1.0 counts until 24 Nov 2026, 02:01 UTC, unless it is ratified"
+    counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
     assert org.told() == {counts: all_of_them}
     assert org.told(2 * DAY) == {}
     assert org.told(7 * HOUR) == {
         f"Reminder: {counts}": all_of_them,
-        "Report on the break-glass of widget 1.0": "alice carol rita",
+        "Incident report due for the break-glass release of widget 1.0": "alice carol rita",
     }
     assert org.told(DAY) == {
-        "Do not use widget 1.0: its break-glass has lapsed": all_of_them,
-        "Late: the report on the break-glass of widget 1.0": "alice audit carol rita",
+        "Do not use widget 1.0: its break-glass approval expired": all_of_them,
+        "Incident report overdue for the break-glass release of widget 1.0": "alice audit carol rita",
     }
 
 
@@ -118,12 +118,12 @@ def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places()
     org = NotificationHarness()
     org.approve(org.ask())
     assert org.told() == {}
-    assert org.told(MINUTE) == {"Waits for a witness: widget 1.0": "alice bob carol rita"}
+    assert org.told(MINUTE) == {"Waiting for a witness: widget 1.0": "alice bob carol rita"}
     org.has_room = False
     org.look()
     assert org.told(MINUTE) == {}
     org.has_room = True
-    assert org.told(MINUTE) == {"Published: widget 1.0": "rita"}
+    assert org.told(MINUTE) == {"Approved: widget 1.0": "rita"}
 
 
 def test_published_is_never_said_together_with_do_not_use() -> None:
@@ -131,7 +131,7 @@ def test_published_is_never_said_together_with_do_not_use() -> None:
     org.release()  # its witness came to revoke it
     assert org.told() == {}
     asked = org.ask(action="revoke")
-    assert org.told() == {"Urgent: decide whether to revoke widget 1.0": "alice bob carol dan"}
+    assert org.told() == {"Urgent: review the revocation of widget 1.0": "alice bob carol dan"}
     org.approve(asked)
     assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
 
@@ -142,7 +142,7 @@ def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
     org.release(action="hold")
     assert org.told() == {"Do not use widget 1.0": EVERYBODY}
     assert org.told(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
-    assert org.told(2 * DAY) == {"The hold of widget 1.0 has ended": EVERYBODY}
+    assert org.told(2 * DAY) == {"The hold on widget 1.0 has ended": EVERYBODY}
 
 
 def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None:
@@ -151,10 +151,10 @@ def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None
     org.told()
     assert org.told(2 * DAY + 6 * HOUR) == {}
     assert org.told(HOUR) == {
-        "Reminder: Decide on widget 1.0": "carol dan",
-        "Still open: the release of widget 1.0": "rita",
+        "Reminder: Please review widget 1.0": "carol dan",
+        "Still waiting for approval: the release of widget 1.0": "rita",
     }
-    assert org.told(6 * HOUR) == {"Reminder: Decide on widget 1.0": "carol dan"}
+    assert org.told(6 * HOUR) == {"Reminder: Please review widget 1.0": "carol dan"}
     assert org.told(DAY) == {"widget 1.0 expired": "rita"}
 
 
@@ -164,9 +164,9 @@ def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
     org.told()
     org.wait(2 * HOUR)
     org.declare(Reminder, "rita", request=asked.digest)
-    assert org.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
+    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
     org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
-    assert org.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
+    assert org.told() == {"Reminder: Please review widget 1.0": "carol dan"}
 
 
 @pytest.mark.parametrize(
@@ -184,17 +184,17 @@ def test_reminders_come_at_half_time_and_in_the_last_working_hours(
     start: int, end: int, calendar: BusinessCalendar | None, expected: list[int]
 ) -> None:
     times = reminder_times(MONDAY + start * HOUR, MONDAY + end * HOUR, calendar)
-    assert times == [MONDAY + each * HOUR for each in expected]
+    assert times == [MONDAY + hours * HOUR for hours in expected]
 
 
 def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block() -> None:
     org = NotificationHarness()
     org.proposed = [org.propose("alice")]
-    assert org.told(MINUTE) == {"Decide on a new policy for acme": "bob carol"}
+    assert org.told(MINUTE) == {"Review a proposed policy for acme": "bob carol"}
     org.change()
     assert org.told() == {"acme has a new policy": EVERYBODY}
     org.block("dan", "alice bob")
-    assert org.told() == {"A key of dan is blocked": EVERYBODY}
+    assert org.told() == {"A key that belongs to dan was blocked": EVERYBODY}
 
 
 def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> None:
@@ -223,7 +223,7 @@ def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
 def test_a_demo_says_so() -> None:
     org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
     org.ask()
-    assert [*org.told()] == ["Demo: Decide on widget 1.0"]
+    assert [*org.told()] == ["Demo: Please review widget 1.0"]
 
 
 def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not() -> None:
@@ -239,7 +239,11 @@ def test_nobody_is_asked_to_decide_for_everyone() -> None:
     org = NotificationHarness(rules=(rule("release", (need("everyone", 2),), ASKERS),), signers=IN_EVERYONE)
     org.ask()
     org.told()
-    assert org.message("bob").notification.paragraphs[0].startswith("rita asks you to decide by ")
+    assert (
+        org.message("bob")
+        .notification.paragraphs[0]
+        .startswith("rita asks you to approve or reject this request by ")
+    )
 
 
 def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot_read() -> None:
@@ -248,7 +252,7 @@ def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot
     org.change_by_newer_version()
     org.told()
     org.force_request("rita", "break-glass")
-    assert org.told()["Break-glass: decide now on widget 1.0"] == "alice bob carol dan"
+    assert org.told()["Break-glass: review widget 1.0 now"] == "alice bob carol dan"
     assert not org.host.troubles
 
 
@@ -266,7 +270,7 @@ def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_req
         org.resume(request)
     assert org.told(MINUTE) == {
         "Renew your approval of 3 requests after a policy change": "alice",
-        **{f"Decide on widget {request.version}": "bob carol dan" for request in requests},
+        **{f"Please review widget {request.version}": "bob carol dan" for request in requests},
     }
     assert org.message("alice").command == "quorumseal approve --reapprove"
     assert org.told(MINUTE) == {}

@@ -63,6 +63,10 @@ class ReleaseView:
             approval.who for role in self.main.seats for approval in role.signed if approval.despite
         )
 
+    def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
+        """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""
+        return self.main.as_found(shared).signed_by
+
     def accepted_warnings(self, who: str, codes: tuple[str, ...]) -> list[Finding]:
         """Return the warnings with the given codes that an approver signed, most severe first."""
         signed = {shared.finding for shared in self._found if who in shared.signed_by}

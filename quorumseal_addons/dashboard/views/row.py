@@ -21,8 +21,8 @@ class Badge(Frozen, kw_only=False):
 
 _BADGES: Final = {
     ReleaseState.WAITING: Badge("waiting", "Waiting"),
-    ReleaseState.APPROVED: Badge("waiting", "Approved"),
-    ReleaseState.PUBLISHED: Badge("out", "Published"),
+    ReleaseState.APPROVED: Badge("waiting", "Needs witness"),
+    ReleaseState.PUBLISHED: Badge("out", "Approved"),
     ReleaseState.REJECTED: Badge("ended", "Rejected"),
     ReleaseState.EXPIRED: Badge("ended", "Expired"),
     ReleaseState.CANCELLED: Badge("ended", "Canceled"),

@@ -31,7 +31,13 @@ TOO_LARGE: Final = "dashboard.too_large"
 MAX_PAGE_BYTES: Final = 4 << 20
 _MAX_QUERY_CHARS: Final = 200
 _COLUMNS: Final = "date release state break_glass approvers warnings minutes"
-_CSV_STATES: Final = {"Canceled": "cancelled", "On hold": "held", "No longer valid": "lapsed"}
+_CSV_STATES: Final = {
+    "Needs witness": "approved",
+    "Approved": "published",
+    "Canceled": "cancelled",
+    "On hold": "held",
+    "No longer valid": "lapsed",
+}
 """The stable CSV values for the states whose badges have a different label."""
 
 

@@ -213,7 +213,7 @@ class PhoneBrowser:
         """Open a link, or pia's for a request; return the heading."""
         link = link if isinstance(link, str) else f"{PAGE}/#{link.digest[7:]}/pia"
         self.page.goto(link.replace("/#", f"/?{os.urandom(4).hex()}#", 1))  # so that it loads anew
-        return self.page.locator("h1:not(:text('One moment'))").inner_text()
+        return self.page.locator("h1:not(:text('Loading'))").inner_text()
 
     def tap(self, button: str, then: str = "") -> str:
         """Tap, and wait for these words; without them, for a complaint."""

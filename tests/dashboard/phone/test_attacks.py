@@ -38,10 +38,10 @@ def swap_signatures(said: Any) -> None:
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        (soothe, "What alice and bob found or wrote is withheld or changed"),
-        (lambda said: said["attachments"].clear(), "What rita wrote is withheld or changed"),
-        (swap_signatures, "A signature is false"),
-        (lambda said: said["request"].update(signatures=said["decisions"][0]["signatures"]), "is false"),
+        (soothe, "Findings or comments from alice and bob are missing or were modified"),
+        (lambda said: said["attachments"].clear(), "The reason given by rita is missing"),
+        (swap_signatures, "A signature is invalid"),
+        (lambda said: said["request"].update(signatures=said["decisions"][0]["signatures"]), "is invalid"),
     ],
 )
 def test_changed_or_withheld_findings_leave_only_reject(
@@ -58,7 +58,7 @@ def test_an_approval_of_another_request_is_not_shown_as_a_look(
     other = approval("alice", acme.start(), now(), "engineering").to_json()
     phone.lie(lambda said: said["decisions"].append(other))
     phone.open(acme.start())
-    assert ("Nobody has looked yet" in phone.words, phone.buttons) == (True, ["Reject…"])
+    assert ("No one has reviewed this request" in phone.words, phone.buttons) == (True, ["Reject…"])
 
 
 def test_another_request_or_policy_than_the_link_names_is_not_shown(
@@ -71,8 +71,8 @@ def test_another_request_or_policy_than_the_link_names_is_not_shown(
     }
     for name, lie in lies.items():
         phone.lie(lambda said, change={name: lie}: said.update(change))  # type: ignore[misc] # binds it now
-        assert (phone.open(asked), phone.buttons) == ("Nothing to sign here", [])
-        assert f"another {name}" in phone.words
+        assert (phone.open(asked), phone.buttons) == ("Cannot open this link", [])
+        assert f"a {name} that does not match" in phone.words
 
 
 def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
@@ -96,11 +96,11 @@ def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     phone.open(asked)
-    assert (phone.buttons, "Its policy has expired" in phone.words) == (["Reject…"], True)
+    assert (phone.buttons, "policy has expired" in phone.words) == (["Reject…"], True)
 
 
 @pytest.mark.parametrize(
-    ("more", "says"), [(b'"action":"hold",', "another request"), (b'"aaa":1,', "cannot show all")]
+    ("more", "says"), [(b'"action":"hold",', "request that does not match"), (b'"aaa":1,', "cannot show all")]
 )
 def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
     more: bytes, says: str, acme: PhoneHarness, phone: PhoneBrowser
@@ -110,7 +110,7 @@ def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
     said = {"request": {"payload": b64encode(payload).decode()}}
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
-    assert phone.open(f"{PAGE}/#{digest_of(payload)[7:]}/pia") == "Nothing to sign here"
+    assert phone.open(f"{PAGE}/#{digest_of(payload)[7:]}/pia") == "Cannot open this link"
     assert says in phone.words
 
 
@@ -120,9 +120,9 @@ def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help
     asked = acme.look(acme.look(acme.start(), "alice"), "bob", SCRIPT)
     phone.lie(lambda said: said.update(decisions=said["decisions"][:1] * 2))
     phone.open(asked)
-    assert "Only alice has looked" in phone.words
-    phone.tap("Approve anyway…", "You were shown")
-    phone.tap("Approve despite 1 warning", "You approved")
+    assert "Only alice has reviewed" in phone.words
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.tap("Accept 1 warning and approve", "You approved")
     assert acme.despite(asked) == {"too-few-looked"}
 
 
@@ -136,13 +136,13 @@ def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown
     signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
     assert signed == {
         SCRIPT.says: ("erin",),
-        "Shown on a phone, with the findings of alice and bob": ("pia",),
+        "Reviewed on a phone, which showed the findings of alice and bob": ("pia",),
     }
 
 
 def test_another_phone_has_not_looked(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     phone.open(acme.look(acme.start(), "alice bob/phone"))
-    assert "Only alice has looked" in phone.words
+    assert "Only alice has reviewed" in phone.words
 
 
 def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
@@ -150,7 +150,7 @@ def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
 ) -> None:
     phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
     assert FAILED.says in phone.words
-    assert "alice did not sign every warning that others did" in phone.words
+    assert "alice did not report some warnings that other approvers reported" in phone.words
 
 
 def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phone: PhoneBrowser) -> None:
@@ -167,7 +167,7 @@ def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
     phone.open(acme.look(acme.look(acme.start(), "alice", safe), "bob", CHANGED))
     line = phone.page.get_by_role("listitem").filter(has_text=safe.says)
     assert line.inner_text().split()[-1] == "alice"
-    assert line.get_by_role("img").get_attribute("aria-label") == "Claim"
+    assert line.get_by_role("img").get_attribute("aria-label") == "Unverified claim"
 
 
 def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
@@ -178,7 +178,7 @@ def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
     acme.look(asked, f"{stolen} bob")
     acme.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
     phone.open(asked)
-    assert "Only bob has looked" in phone.words
+    assert "Only bob has reviewed" in phone.words
 
 
 def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
@@ -189,8 +189,8 @@ def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
     acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
     phone.open(asked)
     assert [text in phone.words for text in (FAILED.says, "was not read", "fact 1", "Fine")] == [1, 1, 0, 0]
-    phone.tap("Approve anyway…", "You were shown")
-    phone.tap("Approve despite 2 warnings", "You approved")
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.despite(asked) == {"tests-failed", "disagreement"}
 
 
@@ -208,15 +208,15 @@ def test_a_requester_who_evades_all_warnings_gets_no_all_clear(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     phone.open(acme.look(acme.start(), "alice bob"))
-    assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not looked into"
-    assert "No program judged what the code does." in phone.words
+    assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not examined"
+    assert "Quorumseal does not assess whether the code is safe." in phone.words
 
 
 def test_no_link_can_name_another_relay_and_the_page_can_call_none(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
     other = f"http://localhost:{acme.port}"
-    assert phone.open(f"{PAGE}/#{other}/{acme.start().digest[7:]}/pia") == "Nothing to sign here"
+    assert phone.open(f"{PAGE}/#{other}/{acme.start().digest[7:]}/pia") == "Cannot open this link"
     call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
     tried = [phone.page.evaluate(call, f"{url}/phone/invitations/0") for url in (acme.url, other)]
     assert tried == ["called", "forbidden"]
@@ -229,10 +229,10 @@ def test_after_a_dropped_rejection_the_page_has_promised_nothing(
     phone.lie(lambda said: said.update(state="ended"))
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/decisions", lambda route: route.fulfill(json={}, headers=headers))
-    phone.tap("Reject…", "It is final")
+    phone.tap("Reject…", "You cannot undo a rejection")
     phone.write("No.")
-    phone.tap("Reject", "You sent your no")
-    assert phone.words.endswith("can check that it arrived. If much depends on it, call one.")
+    phone.tap("Reject", "You sent your rejection")
+    assert phone.words.endswith("If it is important, call a colleague and ask them to check.")
     assert "ended" not in phone.words
     assert asked.digest in acme.state.open_ceremonies
 
@@ -243,7 +243,7 @@ def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: Phon
         "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
     )
     phone.open(acme.start())
-    assert "has refused (no.reason)" in phone.words
+    assert "returned an error (no.reason)" in phone.words
 
 
 def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
@@ -255,7 +255,7 @@ def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
     )
     phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
     phone.open(asked)
-    phone.tap("Approve", "It is still open")
+    phone.tap("Approve", "The request is still open")
     assert asked.digest in acme.state.open_ceremonies
 
 
@@ -267,7 +267,7 @@ def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: P
         "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
     )
     phone.page.goto("https://evil.example/")
-    phone.page.frame_locator("iframe").get_by_text("has put this one into a frame").wait_for()
+    phone.page.frame_locator("iframe").get_by_text("cannot be used inside a frame").wait_for()
 
 
 def test_a_tap_that_was_meant_for_another_page_approves_nothing(

@@ -23,13 +23,13 @@ pytestmark = pytest.mark.slow
 def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     asked = acme.calm()
     assert phone.open(asked) == f"Release widget {asked.version}?"
-    assert "alice and bob have looked No program judged what the code does." in phone.words
-    assert "Yours is the last approval." in phone.words
-    phone.tap("Approve", "Approved, waits for a witness")
+    assert "Reviewed by alice and bob Quorumseal does not assess whether the code is safe." in phone.words
+    assert "Yours is the last required approval." in phone.words
+    phone.tap("Approve", "Approved, waiting for a witness")
     assert "ublished" not in phone.words
     assert acme.despite(asked) == set()
     acme.witness()
-    phone.page.get_by_text("Published").wait_for()
+    phone.page.get_by_text("Bundle published").wait_for()
     assert acme.record(asked).verdict.state is ReleaseState.PUBLISHED
 
 
@@ -38,16 +38,18 @@ def test_the_record_says_despite_which_warnings_a_phone_approved(
 ) -> None:
     asked = acme.look(acme.start(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED)
     phone.open(asked)
-    assert "2 warnings. Ask before you approve alice and bob approved anyway." in phone.words
+    assert (
+        "2 warnings Talk to the requester before you approve. alice and bob approved anyway." in phone.words
+    )
     assert ("tls: rejects an expired" in phone.words, "All green" in phone.words) == (True, False)
-    phone.tap("Approve anyway…", "You were shown")
-    assert phone.tap("Approve despite 2 warnings") == "Please say why."
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert phone.tap("Accept 2 warnings and approve") == "Enter a reason."
     phone.write("Called alice.")
-    phone.tap("Approve despite 2 warnings", "You approved")
+    phone.tap("Accept 2 warnings and approve", "You approved")
     assert acme.despite(asked) == {"install-script", "tests-failed"}
     signed = {shared.finding.says: shared.signed_by for shared in acme.record(asked).findings}
     assert signed[SCRIPT.says] == ("alice", "bob", "pia")
-    assert signed["Shown on a phone, with the findings of alice and bob"] == ("pia",)
+    assert signed["Reviewed on a phone, which showed the findings of alice and bob"] == ("pia",)
 
 
 @pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
@@ -67,9 +69,10 @@ def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
     acme.look(asked, "alice bob")
     acme.refuse(asked, "erin")
     phone.open(asked)
-    assert "phone erin rejected it Nobody has to check scan It lifts 1 earlier revocation" in phone.words
-    phone.tap("Approve anyway…", "You were shown")
-    phone.tap("Approve despite 3 warnings", "You approved")
+    own = "erin rejected this request The request waives these checks: scan The request lifts 1 hold or"
+    assert f"Findings on this phone {own}" in phone.words
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    phone.tap("Accept 3 warnings and approve", "You approved")
     assert acme.despite(asked) == {"rejected", "waiver", "lift"}
 
 
@@ -83,7 +86,7 @@ def test_a_phone_joins_a_hold_or_revocation(
     asked = acme.look(acme.start(action, acme.released()), "alice")
     assert phone.open(asked) == f"{action.title()} widget {asked.version}?"
     assert says in phone.words
-    phone.tap(action.title(), "It has its quorum")
+    phone.tap(action.title(), "has all required approvals")
     assert acme.record(asked).verdict.state is state
 
 
@@ -91,12 +94,12 @@ def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness,
     asked = acme.look(acme.start("break-glass"), "alice bob")
     phone.open(asked)
     assert phone.buttons == ["Veto…"]
-    phone.tap("Veto…", "Your no ends the request")
+    phone.tap("Veto…", "Your rejection ends the request")
     phone.write("No incident is open.")
-    phone.tap("Veto", "You sent your no")
+    phone.tap("Veto", "You sent your rejection")
     record = acme.record(asked).request(asked.digest)
     assert (record.ending, record.ended_by) == (EndReason.REJECTED, ("pia",))
-    assert phone.open(asked).startswith("You sent your no")
+    assert phone.open(asked).startswith("You sent your rejection")
 
 
 def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> None:
@@ -121,14 +124,14 @@ def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(
     phone.open(acme.calm())
     phone.page.route("**/phone/decisions", lose, times=1)
     phone.tap("Approve", "Signed, but not sent yet")
-    phone.tap("Send again", "Approved, waits for a witness")
+    phone.tap("Send again", "Approved, waiting for a witness")
     assert phone.signatures == 1
 
 
 def test_another_persons_passkey_sends_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
     phone.keep("quinn/phone")
     phone.open(acme.calm())
-    assert phone.tap("Approve").startswith("That is not the passkey that acme lists for pia.")
+    assert phone.tap("Approve").startswith("That is not the passkey that acme has registered for pia.")
 
 
 def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, phone: PhoneBrowser) -> None:
@@ -143,8 +146,8 @@ def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, p
     phone.page.evaluate(Axe().axe_script)
     phone.page.locator("summary").click()
     check()
-    phone.tap("Approve anyway…", "You were shown")
+    phone.tap("Approve anyway…", "Warnings that you accept")
     check()
     phone.write("Called alice.")
-    phone.tap("Approve despite 2 warnings", "You approved")
+    phone.tap("Accept 2 warnings and approve", "You approved")
     check()

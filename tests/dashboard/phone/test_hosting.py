@@ -41,13 +41,13 @@ class Agent:
     ("answer", "says"),
     [
         (page(OURS), ""),
-        (page(OURS + b" "), "shows another page"),
+        (page(OURS + b" "), "differs from the page"),
         (
             page(OURS.replace(b"connect-src https://releases", b"connect-src https://evil")),
-            "shows another page",
+            "differs from the page",
         ),
-        (page(OURS, header="Refresh: 0; url=https://evil.example"), "shows another page"),
-        ([], "was not compared"),
+        (page(OURS, header="Refresh: 0; url=https://evil.example"), "differs from the page"),
+        ([], "could not be checked"),
     ],
 )
 def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: str) -> None:

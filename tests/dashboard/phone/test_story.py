@@ -24,10 +24,10 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
     phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
     with closing(phone.context):
         assert phone.open(link) == "Welcome, pia"
-        phone.tap("Make my passkey", "Now call")
+        phone.tap("Create my passkey", "Now call")
         key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
         phone.page.evaluate("localStorage.clear()")
-        assert (phone.open(link), "used already" in phone.words) == ("Nothing to sign here", True)
+        assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
         added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
         assert f"{key} (passkey at {PAGE})" in added.text
         team.sign_proposal("bob")
@@ -35,9 +35,9 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
         started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json
         before = phone.signatures
         phone.open(f"{PAGE}/#{started['record']['main'][7:]}/pia")  # one: the link
-        phone.tap("Approve", "waits for a witness")  # two: the button
+        phone.tap("Approve", "waiting for a witness")  # two: the button
         assert phone.signatures == before + 1  # three: the finger
         team.publish("widget@1.0")
-        phone.page.get_by_text("Published").wait_for()
+        phone.page.get_by_text("Bundle published").wait_for()
     assert "pia" in team.verify("1.0").text
     assert team.verify("1.0").exit == 0

@@ -38,7 +38,7 @@ DESPITE = f"--accept-warnings {','.join(CODES)} --yes --reason"
 FOUND = ("postinstall: node setup.js", "The tests did not pass", "rejects an expired certificate")
 KINDS = ("a new script runs at installation", "a test failed")
 """A mail names only these."""
-BOTH = ("alice approved despite 2 warnings", "pia approved despite 2 warnings")
+BOTH = ("alice approved (accepted 2 warnings)", "pia approved (accepted 2 warnings)")
 
 
 def found(team: ProcessOrg, pages: str, phone: PhoneBrowser, port: int) -> None:
@@ -49,7 +49,7 @@ def found(team: ProcessOrg, pages: str, phone: PhoneBrowser, port: int) -> None:
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
-    phone.tap("Make my passkey", "Now call")
+    phone.tap("Create my passkey", "Now call")
     key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
     team.run("alice", f"policy edit --add pia=security --key {key} --yes")
     team.sign_proposal("bob")
@@ -79,23 +79,23 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
             (team.machine(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
         (team.machine("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
         line = f"request widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
-        assert_says(team.run("alice", line).text, *FOUND, "approved it, despite 2 warnings")
+        assert_says(team.run("alice", line).text, *FOUND, "accepting 2 warnings")
 
-        asked = mail_to("pia", receiver, "Decide on widget 1.0")
-        assert_says(asked, *KINDS, BOTH[0])
+        asked = mail_to("pia", receiver, "Please review widget 1.0")
+        assert_says(asked, *KINDS, "alice approved and accepted 2 warnings")
         phone.open(re.findall(rf"{PAGE}/#\S+", asked)[0])
         assert_says(phone.words, *FOUND, "alice approved anyway")
-        phone.tap("Approve anyway…", "You were shown")
+        phone.tap("Approve anyway…", "Warnings that you accept")
         phone.write("Called bob.")
-        phone.tap("Approve despite 2 warnings", "You approved")
+        phone.tap("Accept 2 warnings and approve", "You approved")
 
         assert_says(team.run("bob", "show widget@1.0", ends=None).text, *FOUND, *BOTH)
         record = team.record("1.0")
         assert_says(json.dumps(record["findings"]), *FOUND)
         signed = (approval for role in record["requests"][0]["seats"] for approval in role["signed"])
         assert {approval["who"]: approval["despite"] for approval in signed} == {"alice": CODES, "pia": CODES}
-        published = mail_to("alice", receiver, "Published: widget 1.0")
-        assert_says(published, *KINDS, "alice and pia (by phone) approved despite 2 warnings")
+        published = mail_to("alice", receiver, "Approved: widget 1.0")
+        assert_says(published, *KINDS, "alice and pia (by phone) approved and accepted 2 warnings")
 
         team.run("bob", "audit export pack")
         pack = team.machine("bob") / "pack"

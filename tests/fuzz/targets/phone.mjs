@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the approval page's script without a browser. The first line of input is the script; each further one is a
-// link and the coordinator's answer, and gets a line with what the page made of them, and which blocks of it ran.
+// Runs the approval page's script without a browser. The first line of input is the script; each further line has a
+// link and the coordinator's response. For each of those, this prints what the page showed and which code blocks ran.
 
 import {Session} from 'node:inspector/promises'
 import {createInterface} from 'node:readline'
@@ -18,7 +18,7 @@ class Element {
   set textContent(text) { drawn.push(String(text)) }
   append(...children) {
     this.children.push(...children)
-    drawn.push(...children.filter(each => !(each instanceof Element)).map(String))
+    drawn.push(...children.filter(child => !(child instanceof Element)).map(String))
   }
   replaceChildren(...children) {
     this.children = []
@@ -40,11 +40,11 @@ await inspector.post('Profiler.enable')
 await inspector.post('Profiler.startPreciseCoverage', {callCount: true, detailed: true})
 runInThisContext(script, {filename: 'page'})
 
-/** Return null where the page says "Nothing to sign here". */
+/** Return null where the page says "Cannot open this link". */
 async function look(digest, name) {
   const task = await fetchTask(digest, name).catch(() => null)
   if (!task) return null
-  const policy = task.request.policy, labels = () => byId.buttons.children.map(each => each.children.at(-1))
+  const policy = task.request.policy, labels = () => byId.buttons.children.map(child => child.children.at(-1))
   try {
     const shown = gatherFindings(task), warnings = shown.filter(isWarning)
     showOutcome({...task, reported: {...task.reported, state: 'ended'}}, 'approval')
@@ -52,7 +52,7 @@ async function look(digest, name) {
     if (warnings.length) askToAcceptWarnings(task, shown, warnings)
     showRequest(task)
     return {policy, drawn, buttons: labels(), signs: writeFindings(task, shown),
-      decisions: task.decisions.map(each => `${each.kind} ${each.name}`)}
+      decisions: task.decisions.map(decision => `${decision.kind} ${decision.name}`)}
   } catch (error) {
     return {policy, error: error.stack}
   }
@@ -64,7 +64,7 @@ for await (const line of lines) {
   drawn = []
   const seen = await look(asked.digest, asked.name), {user, system} = process.cpuUsage()
   const {result} = await inspector.post('Profiler.takePreciseCoverage')
-  const ranges = result.find(each => each.url == 'page').functions.flatMap(each => each.ranges)
-  const blocks = ranges.map(each => `${each.startOffset} ${Math.min(each.count, 2)}`)
+  const ranges = result.find(entry => entry.url == 'page').functions.flatMap(entry => entry.ranges)
+  const blocks = ranges.map(range => `${range.startOffset} ${Math.min(range.count, 2)}`)
   console.log(JSON.stringify({seen, blocks, seconds: (user + system) / 1e6}))
 }

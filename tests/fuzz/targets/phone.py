@@ -44,13 +44,13 @@ _POLICY: Final = with_digest(
         expires=START + 100 * 365 * DAY,  # the page reads the clock
         signers=(
             *(
-                signer(each, "engineering")
-                for each in ("alice", "bob", "dan/stick", "erin/p256-stick", "rita")
+                signer(name, "engineering")
+                for name in ("alice", "bob", "dan/stick", "erin/p256-stick", "rita")
             ),
-            *(signer(each, "product") for each in ("pia/phone", "quinn/phone")),
+            *(signer(name, "product") for name in ("pia/phone", "quinn/phone")),
         ),
         rules=tuple(
-            rule(each, _QUORUM, "engineering") for each in ("release", "revoke", "break-glass", "hold")
+            rule(action, _QUORUM, "engineering") for action in ("release", "revoke", "break-glass", "hold")
         ),
         notes=None,
     )
@@ -61,7 +61,7 @@ _REQUEST_LINE: Final = 3
 
 def _write_draft() -> bytes:
     """alice has signed an alarm, and bob nothing.  What no thief can sign stands there with its signature."""
-    why, found = _SALT + b"Faster.", [_SALT + write_findings(each) for each in ([_ALARM], [])]
+    why, found = _SALT + b"Faster.", [_SALT + write_findings(findings) for findings in ([_ALARM], [])]
     asked = request(
         "rita", _POLICY, START, notes=RequestNotes(deadline=START + DAY, reason=digest_of(why)).to_json()
     )
@@ -70,7 +70,7 @@ def _write_draft() -> bytes:
         notes = {"findings": digest_of(findings), "reason": digest_of(why)}
         lines.append(approval(name, asked, START, "engineering", notes=notes).payload)
     for number, line in enumerate([*lines]):
-        lines = [each.replace(digest_of(line).encode(), b"<d%d>" % number) for each in lines]
+        lines = [other.replace(digest_of(line).encode(), b"<d%d>" % number) for other in lines]
     by_devices = (
         rejection("dan/stick", asked, START, "engineering"),
         approval("erin/p256-stick", asked, START, "engineering"),
@@ -127,8 +127,8 @@ def read_answer(data: bytes) -> bool:
     assert "error" not in seen, seen["error"]  # pia could not even reject
     read_findings(seen["signs"].encode())
     drawn = "".join(seen["drawn"])
-    offers = [each for each in seen["buttons"] if not each.startswith(("Reject", "Veto"))]
-    check_honest(not any(unicodedata.category(each).startswith("C") for each in drawn), ascii(drawn))
+    offers = [label for label in seen["buttons"] if not label.startswith(("Reject", "Veto"))]
+    check_honest(not any(unicodedata.category(char).startswith("C") for char in drawn), ascii(drawn))
     if theft is not CompromiseLevel.EVERYTHING:
         check_honest(
             set(seen["decisions"]) <= _HONEST | ({"rejection bob"} if theft.has(b"bob") else set()), seen
@@ -144,7 +144,7 @@ def drafts() -> Iterator[bytes]:
     """After any change of the request, the devices' decisions are false, and nothing is offered."""
     without_devices = re.sub(rb'(<e7 bob>),.*?(],"attachments)', rb"\1\2", _DRAFT)
     for theft in CompromiseLevel.NOTHING, CompromiseLevel.ALL_BUT_A_QUORUM:
-        yield from (bytes([theft]) + each for each in (without_devices, _DRAFT))
+        yield from (bytes([theft]) + draft for draft in (without_devices, _DRAFT))
     before, _, after = without_devices.rpartition(b'"action":"release"')
     for action in b"release", b"revoke", b"break-glass", b"hold":
         yield b'%c%b"action":"%b"%b' % (CompromiseLevel.EVERYTHING, before, action, after)
