@@ -36,7 +36,7 @@ def found(team: ProcessOrg, pages: str, phone: PhoneBrowser) -> None:
         settings.write(f'approval_page = "{PAGE}"\n')
     team.serve()
     phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
-    phone.tap("Make my passkey", "Now call")
+    phone.tap("Create my passkey", "Now call")
     key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
     team.run("alice", f"policy edit --add carol=release --key {key} --yes")
     for name in ("bob", "dan"):
