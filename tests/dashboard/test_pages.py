@@ -21,9 +21,9 @@ from tests.harness.org_with_findings import OrgWithFindings
     [
         (
             "/releases",
-            "3 items are waiting for action. widget 2.3 is a break-glass release,"
-            " and must be ratified by 13 Feb",
+            "waiting for action. widget 2.3 is a break-glass release, and must be ratified by 13 Feb",
         ),
+        ("/releases", "3 items are waiting"),
         (
             "/releases",
             "widget 2.4 Waiting A new script runs at installation and 1 more a 1 of 2 carol or dan",
@@ -45,7 +45,7 @@ from tests.harness.org_with_findings import OrgWithFindings
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
         ("/releases/widget/2.2", "Security 0 of 1 No one approved"),
         ("/people", "alice engineering administrator, witness SHA256:"),
-        ("/people", "alice and bob changed the policy 9 Feb Change the release rule"),
+        ("/people", "alice and bob changed the policy 9 Feb Needs attention"),
         ("/audit", "The coordinator reports 4 exceptions"),
         ("/audit", "it also lists extended deadlines"),
         ("/audit", "widget 2.0 · alice and carol approved the release and accepted 1 warning 5 Feb 1 of 412"),
