@@ -35,7 +35,7 @@ class PackPageWriter:
                     says=row.says,
                     details=row.details,
                     wrote=row.wrote,
-                    release=self._pages.find_row(row.cells.get("release", "")),
+                    release=self._pages.find_row(str(row.cells.get("release", ""))),
                 )
                 for row in rows
             ]
