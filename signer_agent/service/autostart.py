@@ -46,7 +46,7 @@ def start_at_login(home: AgentHome) -> Path:
         if not _succeeds(*step):
             reason = f"Cannot start your agent at login because {' '.join(map(shell_quote, step))} failed"
             command = home.command("agent run")
-            raise UserFacingError("agent.login", reason, "To start the agent manually:", command=command)
+            raise UserFacingError("agent.login", reason, "To start your agent manually:", command=command)
     return file
 
 
