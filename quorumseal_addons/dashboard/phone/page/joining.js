@@ -48,7 +48,8 @@ async function openInvitation(organisation, name, code) {
   let passkey
   offer('Create my passkey', async () => {
     passkey ??= await makePasskey(organisation, name, invitation.key)  // Some browsers need a second tap, which reuses the passkey.
-    const {key, credential} = passkey, payload = writePayload('enrollment', {organisation, name, key, voucher: invitation.key, is_spare: false})
+    // The statement type is signed, so it keeps its British spelling.
+    const {key, credential} = passkey, payload = writePayload('enrolment', {organisation, name, key, voucher: invitation.key, is_spare: false})
     const signed = [[invitation.key, await invitation.sign(payload)], [key, await signWithPasskey(payload, credential)]]
     await callCoordinator('enrollments', {envelope: await writeEnvelope(payload, ...signed), attachments: []})
     const fingerprint = await fingerprintOf(key)
