@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The conformance cases: our programs pass them, they cover the specification, and the runner bites."""
+"""Checks that our programs pass the conformance cases, and that the cases cover the specification.
+
+It also checks that the conformance runner detects wrong answers.
+"""
 
 import json
 import re
@@ -95,7 +98,7 @@ def test_the_files_are_what_the_tables_give_and_fit_any_checkout(tmp_path: Path)
     kept, written = files_in(CONFORMANCE), files_in(tmp_path)
     stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
     assert not stale, "run scripts/write-cases"
-    # Windows has 260 characters for a whole path, refuses some, and knows no case.
+    # Windows limits a path to 260 characters, forbids some characters, and ignores case.
     assert [name for name in kept if not re.fullmatch(r"[\w/ ().@%-]{1,120}", name, re.ASCII)] == []
     assert len({name.lower() for name in kept}) == len(kept)
     assert max(map(len, kept.values())) < 1_000_000

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whatever a file holds, the answer is one sentence, the next step and a stable exit code."""
+"""Checks that any malformed input produces a one-sentence error, a next step, and a stable exit code."""
 
 import os
 from collections.abc import Callable

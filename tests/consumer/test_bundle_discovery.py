@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which bundle is taken, and what its name may promise."""
+"""Tests which bundle ``verify`` selects, and which bundle file names it rejects as misleading."""
 
 import os
 

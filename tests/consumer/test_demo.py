@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``try`` releases must never pass for a release by several people."""
+"""Checks that a release made by ``quorumseal try`` cannot be mistaken for a real release."""
 
 from pathlib import Path
 

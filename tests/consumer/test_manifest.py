@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many files by one list."""
+"""Tests ``verify --manifest``, which verifies a list of files."""
 
 import json
 from xml.etree import ElementTree

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which files a path stands for."""
+"""Tests which files ``verify`` checks for a given file or directory path."""
 
 import os
 from collections.abc import Callable
@@ -103,7 +103,7 @@ def test_a_directory_that_cannot_be_listed_is_not_skipped(
 ) -> None:
     scandir = os.scandir
 
-    def refuse_docs(path: str) -> object:  # modes do not stop root
+    def refuse_docs(path: str) -> object:  # File permissions would not stop a test that runs as root.
         if path.endswith("docs"):
             raise PermissionError(13, "Permission denied")
         return scandir(path)

@@ -60,7 +60,7 @@ def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
 
 
 def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
-    """Set each scene, and yield its title, its exit code and the words after ``verify``."""
+    """Set up each scenario, and yield its title, its expected exit code, and the arguments for ``verify``."""
     acme = downloads.acme
     yield "Without a status file", 0, ARTIFACT
     yield "Another version", 3, f"{ARTIFACT} --product widget --version 2.0"

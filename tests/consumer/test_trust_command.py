@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``trust update`` only ever moves forwards."""
+"""Checks that ``trust update`` never rolls a trust file or its saved status file back."""
 
 import os
 
@@ -14,7 +14,7 @@ from tests.harness.web import page, serving
 
 
 def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
-    """Return exit code and error; after an error, nothing has changed."""
+    """Return the exit code and the error code, and check that a failed update changed nothing."""
 
     def files() -> dict[str, bytes]:
         return {path.name: path.read_bytes() for path in downloads.directory.iterdir()}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which status files count, and when one is required."""
+"""Tests which status files ``verify`` uses, and when a status file is required."""
 
 import os
 from datetime import datetime

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a consumer runs, without the modules and names that Windows lacks.  That is not yet Windows."""
+"""Runs the consumer's commands without the modules and names that Windows lacks, to approximate Windows."""
 
 import json
 import subprocess

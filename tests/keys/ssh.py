@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""OpenSSH's own programs, with a software authenticator and a software token behind them."""
+"""Runs the real OpenSSH programs, with software emulations of a security key and a PKCS#11 token."""
 
 import os
 import shutil
@@ -36,7 +36,7 @@ def add_to_agent(directory: Path, answer: str, *words: str) -> None:
 
 
 def find_authenticator() -> str:
-    """It is installed, or unpacked beside a directory of the PATH."""
+    """Find a library that is installed, or that is unpacked next to a directory on the PATH."""
     places = (Path(directory).parent / _SECURITY_KEY for directory in os.get_exec_path())
     found = next((place for place in places if place.exists()), None)
     return str(found.resolve()) if found else pytest.skip("security keys, for want of sk-dummy.so")
@@ -44,7 +44,7 @@ def find_authenticator() -> str:
 
 @contextmanager
 def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Yield a directory with a short name: a socket's path has room for a hundred letters."""
+    """Yield a directory with a short path, because a socket's path is limited to about 100 characters."""
     if shutil.which("ssh-agent") is None:
         pytest.skip("keys, for want of ssh-agent")
     with tempfile.TemporaryDirectory() as name:

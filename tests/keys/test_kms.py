@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys in a real Vault, and services that misbehave."""
+"""Tests KMS keys against a real Vault server, and against services that misbehave."""
 
 import json
 import socket
@@ -150,7 +150,7 @@ def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
     ("status", "body", "said"),
     [
         (502, {"errors": [f"bad token {TOKEN}"]}, "did not sign: BadGateway"),
-        (200, {"data": {"signature": f"vault:v1:{b64encode(bytes(1 << 20)).decode()}"}}, "another key"),
+        (200, {"data": {"signature": f"vault:v1:{b64encode(bytes(1 << 20)).decode()}"}}, "does not match"),
     ],
     ids=["it repeats the token", "a signature of a megabyte"],
 )

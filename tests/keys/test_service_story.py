@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine and a release key in a real Vault, with real processes."""
+"""An end-to-end test in which a machine signer's key and a release key are stored in a real Vault server."""
 
 import re
 import subprocess

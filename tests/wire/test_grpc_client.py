@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The client, against a coordinator that says what it likes."""
+"""Tests the gRPC client against a coordinator that returns arbitrary responses."""
 
 import threading
 from collections.abc import Callable, Iterator
@@ -31,7 +31,7 @@ STALL = None
 
 
 class Liar(grpc.GenericRpcHandler):
-    """Gives its answers one after the other, and the last one for ever."""
+    """A fake coordinator that returns its responses in order, and then repeats the last response."""
 
     def __init__(self) -> None:
         self.answers: list[Message | bytes | QuorumsealError | None] = []
