@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages of an ``Org``, on loopback; and a month in which much happens."""
+"""Serves the dashboard of a test organization on a loopback address, and builds a month of sample data."""
 
 import http.client
 from collections.abc import Collection, Iterator, Mapping
@@ -54,7 +54,7 @@ PATHS = (
 
 
 class FakeHost:
-    """As much of a coordinator as pages use."""
+    """The parts of the coordinator's add-on interface that the dashboard uses."""
 
     def __init__(self, org: OrgWithFindings) -> None:
         self.org = org
@@ -110,7 +110,7 @@ def showing(org: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]
 
 
 def busy_month() -> OrgWithFindings:
-    """1.0 is asked for in January, and approved in February like all others."""
+    """Return an organization with many releases. Only 1.0 is requested in January, not February."""
     org = OrgWithFindings(at=FOUNDED)
     org.now = FOUNDED + 2 * DAY + 12 * HOUR
     for version, hours, found in (("1.0", 4, ()), ("1.1", 1, ()), ("2.0", 7, (FAILED,)), ("2.1", 2, ())):

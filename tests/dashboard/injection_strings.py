@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Texts that want to be something else, wherever a member can write."""
+"""Injection payloads, and an organization that has them in every field that a signer controls."""
 
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity

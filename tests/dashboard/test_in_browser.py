@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages in Chromium."""
+"""Tests the dashboard in Chromium."""
 
 import shutil
 from collections.abc import Callable, Iterator

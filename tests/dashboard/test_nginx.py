@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The example for nginx, run by nginx, in front of a coordinator's own service and database."""
+"""Runs the example nginx configuration in front of a real dashboard service and database."""
 
 import http.client
 import os
@@ -25,11 +25,11 @@ from tests.harness.web import QuietHandler, http_server
 EXAMPLE = Path(__file__).parents[2] / "deploy" / "nginx" / "quorumseal.conf"
 NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 COOKIE = "_oauth2_proxy=audrey" + "+group" * 2000
-"""The session of a person in many groups."""
+"""A large session cookie, as a person in many groups would have."""
 
 
 class SignIn(QuietHandler):
-    """Answers as oauth2-proxy does: 202 with a session, 401 without, and a page to sign in."""
+    """Imitates oauth2-proxy: it returns 202 with a session and 401 without, and has a sign-in page."""
 
     def do_GET(self) -> None:
         known = self.headers.get("Cookie") == COOKIE
@@ -42,7 +42,7 @@ class SignIn(QuietHandler):
 
 @contextmanager
 def nginx(directory: Path, text: str) -> Iterator[str]:
-    """Yield the address at which it runs the example."""
+    """Run nginx with the example configuration, and yield its address."""
     address = free_address()
     (directory / "audit.pem").write_bytes(TLS.certificate)
     (directory / "audit.key").write_bytes(TLS.key)

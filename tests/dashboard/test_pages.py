@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the pages say."""
+"""Tests the content of the dashboard's pages."""
 
 import json
 import re

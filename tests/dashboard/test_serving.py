@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where the pages listen, whom they answer, and what they bear."""
+"""Tests the dashboard server's settings, request validation, and resource limits."""
 
 import asyncio
 import socket

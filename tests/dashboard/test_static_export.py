@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An audit pack has the same pages, and the audit does without them."""
+"""Tests the dashboard pages in an audit pack, and that an audit also works without this add-on."""
 
 import sys
 from pathlib import Path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An org with a dispatcher on its own clock, and real receivers on loopback."""
+"""A test organization with a dispatcher and a simulated clock, and real receivers on a loopback address."""
 
 import socket
 import ssl
@@ -30,7 +30,7 @@ EVERYBODY = "alice audit bob carol dan rita"
 
 
 class FakeChannel:
-    """A channel that takes all, unless it is told not to."""
+    """A fake channel that accepts every message unless it is configured to fail."""
 
     def __init__(self) -> None:
         self.messages, self.full, self.unknown = list[Message](), set[str](), {"ci"}
@@ -49,7 +49,7 @@ class FakeChannel:
 
 
 class NotificationHarness(OrgWithFindings):
-    """It is its dispatcher's host."""
+    """A test organization with a dispatcher that delivers to a fake channel."""
 
     def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
         super().__init__(**changes)
@@ -85,7 +85,7 @@ class NotificationHarness(OrgWithFindings):
 
 
 class FakeHost:
-    """What a dispatcher uses of its coordinator."""
+    """The parts of the coordinator's add-on interface that a dispatcher uses."""
 
     def __init__(self, org: NotificationHarness) -> None:
         self.org, self.is_serving = org, True
@@ -125,7 +125,7 @@ class FakeHost:
 
 
 class WebReceiver(ThreadingHTTPServer):
-    """It answers with its status; with None it drips for ever."""
+    """An HTTP receiver that returns a fixed status, or responds endlessly slowly if that is None."""
 
     def __init__(self, status: int | None) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -134,7 +134,7 @@ class WebReceiver(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_address[1]}/secret-path"
 
     def handle_error(self, *_: object) -> None:
-        """The caller has hung up."""
+        """Ignore the error that occurs when the client disconnects."""
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -159,7 +159,7 @@ def web_receiver(status: int | None = 204) -> Iterator[WebReceiver]:
 
 
 class MailReceiver:
-    """What aiosmtpd has taken."""
+    """Collects the emails that aiosmtpd has accepted."""
 
     def __init__(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -173,7 +173,7 @@ class MailReceiver:
 
 @contextmanager
 def mail_receiver(security: str = "plain", tls: ssl.SSLContext | None = None) -> Iterator[MailReceiver]:
-    """With TLS it wants the password ``hunter2``."""
+    """Run an SMTP server. With TLS, it requires the password ``hunter2``."""
     receiver = MailReceiver()
     controller = Controller(
         receiver,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Settings and channels, against real receivers and the libraries that receivers use."""
+"""Tests the settings and the channels against real receivers and the libraries that receivers use."""
 
 import json
 import socket

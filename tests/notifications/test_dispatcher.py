@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nothing is lost, nothing is doubled, and the past stays where it is."""
+"""Tests that the dispatcher neither loses nor duplicates messages, and sends none about old events."""
 
 from tests.harness.documents import DAY, MINUTE
 from tests.notifications.harness import EVERYBODY, NotificationHarness

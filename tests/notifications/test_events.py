@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who hears what, and when.  The org works from Monday to Friday, 09:00 to 17:00."""
+"""Tests who is notified of what, and when. Working hours are Monday to Friday, 09:00 to 17:00."""
 
 from datetime import UTC, datetime
 

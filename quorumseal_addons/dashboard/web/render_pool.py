@@ -12,7 +12,7 @@ BUSY: Final = "dashboard.busy"
 MAX_THREADS: Final = 3
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
-_Result = TypeVar("_Answer")
+_Result = TypeVar("_Result")
 
 
 class RenderPool:

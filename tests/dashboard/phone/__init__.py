@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The approval page in a real browser, and what answers it."""
+"""Tests for the approval page in a real browser, and for the coordinator's API that it calls."""

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One browser, one coordinator and one phone serve all tests here."""
+"""Fixtures for the browser, the coordinator, and the phone, which the tests in this package share."""
 
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, sync_playwright
@@ -30,6 +31,13 @@ def acme(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PhoneHarness]:
         yield relayed
 
 
+@pytest.fixture
+def new_acme(tmp_path: Path) -> Iterator[PhoneHarness]:
+    """An organization that is not shared with other tests."""
+    with PhoneHarness(f"sqlite:///{tmp_path}/log.db") as org:
+        yield org
+
+
 @pytest.fixture(scope="package")
 def _device(chromium: Browser, acme: PhoneHarness) -> PhoneBrowser:
     return PhoneBrowser(chromium, acme.url)
@@ -37,6 +45,6 @@ def _device(chromium: Browser, acme: PhoneHarness) -> PhoneBrowser:
 
 @pytest.fixture
 def phone(_device: PhoneBrowser) -> PhoneBrowser:
-    """That of pia."""
+    """The simulated phone, reset so that it has only pia's passkey."""
     _device.reset()
     return _device

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A phone: Chromium with 390 pixels, a passkey and a finger.  And a coordinator that it calls, on loopback.
+"""A simulated phone (Chromium with a virtual authenticator), and a local coordinator for it to call.
 
 A release needs two engineers and pia, who has only her phone.  Two engineers can break the glass.
 """
@@ -70,7 +70,7 @@ def attach(content: bytes | str) -> Attachment:
 
 
 class PhoneHarness(GrpcOrg):
-    """Each request is for a new version, unless it names one."""
+    """An organization with phone approvers. By default, each request is for a new version."""
 
     def __init__(self, database: str, veto_window: timedelta = DAY) -> None:
         super().__init__(database, founded=False)
@@ -123,7 +123,7 @@ class PhoneHarness(GrpcOrg):
     def look(
         self, asked: Request, by: str, *findings: Finding, why: str = "", content: bytes = b""
     ) -> Request:
-        """Have engineers approve on their own machines."""
+        """Have the named engineers approve with their agents, signing the given findings."""
         for label in by.split():
             attached = [attach(content or write_findings(findings)), *([attach(why)] if why else [])]
             notes = DecisionNotes(findings=attached[0].digest, reason=attached[1].digest if why else None)
@@ -148,7 +148,7 @@ class PhoneHarness(GrpcOrg):
             return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
 
     def despite(self, asked: Request) -> set[str]:
-        """Return the warnings that the record says pia has approved despite."""
+        """Return the codes of the warnings that pia accepted, according to the record."""
         seats = self.record(asked).request(asked.digest).seats
         return next(
             set(counted_approval.despite)
@@ -159,7 +159,7 @@ class PhoneHarness(GrpcOrg):
 
 
 class PhoneBrowser:
-    """What a person sees and does."""
+    """Drives the approval page as a user would."""
 
     def __init__(self, browser: Browser, coordinator: str) -> None:
         self.context = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True)
@@ -174,7 +174,7 @@ class PhoneBrowser:
         self._device = self._devtools.send("WebAuthn.addVirtualAuthenticator", {"options": options})
 
     def keep(self, label: str) -> None:
-        """Let this be its only passkey."""
+        """Replace the phone's passkeys with the passkey that has this label."""
         key: Any = secret(label)
         private = ec.derive_private_key(int.from_bytes(key.bare.scalar), ec.SECP256R1())
         der = private.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
@@ -194,7 +194,7 @@ class PhoneBrowser:
         return sum(int(credential["signCount"]) for credential in found)
 
     def lie(self, change: Callable[[Any], object]) -> None:
-        """Let the coordinator change what it says of a request."""
+        """Simulate a malicious coordinator by modifying its responses about requests."""
 
         def answer(route: Route) -> None:
             honest = route.fetch(headers={"origin": PAGE})
@@ -210,13 +210,13 @@ class PhoneBrowser:
         self.keep("pia/phone")
 
     def open(self, link: Request | str) -> str:
-        """Open a link, or pia's for a request; return the heading."""
+        """Open a link, or pia's link for a request, and return the page's heading."""
         link = link if isinstance(link, str) else f"{PAGE}/#{link.digest[7:]}/pia"
         self.page.goto(link.replace("/#", f"/?{os.urandom(4).hex()}#", 1))  # so that it loads anew
         return self.page.locator("h1:not(:text('Loading'))").inner_text()
 
     def tap(self, button: str, then: str = "") -> str:
-        """Tap, and wait for these words; without them, for a complaint."""
+        """Tap a button and wait for the text ``then``, or for an error message if ``then`` is empty."""
         self.page.evaluate("document.getAnimations().forEach(animation => animation.finish())")
         self.page.get_by_role("button", name=button, exact=True).tap()
         return (self.page.get_by_text(then).first if then else self.page.locator("#news.bad")).inner_text()
@@ -226,7 +226,7 @@ class PhoneBrowser:
 
     @property
     def words(self) -> str:
-        """All that is not folded away."""
+        """The page's visible text, excluding collapsed sections."""
         return " ".join(self.page.locator("main").inner_text().split())
 
     @property

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What coordinators, colleagues, links and other pages may try on a phone."""
+"""Tests attacks on the approval page by coordinators, signers, crafted links, and other sites."""
 
 import re
 from base64 import b64decode, b64encode
@@ -78,7 +78,7 @@ def test_another_request_or_policy_than_the_link_names_is_not_shown(
 def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
-    """Those who left still have its keys, and would date the commit back."""
+    """Former signers still have keys that the old policy lists, and could backdate the commit entry."""
     policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
     asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
     looks = (
@@ -154,7 +154,7 @@ def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
 
 
 def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phone: PhoneBrowser) -> None:
-    """The phone would copy half a surrogate pair, and then nobody could read what it has signed."""
+    """Otherwise, the phone would sign a lone surrogate, which would make its own findings unreadable."""
     content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
     phone.open(acme.look(acme.start(), "alice bob", content=content))
     assert "The signed findings are missing or unreadable" in phone.words
@@ -173,7 +173,7 @@ def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
 def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
     acme: PhoneHarness, phone: PhoneBrowser
 ) -> None:
-    """The page cannot know of a theft.  Verifiers do not count the key once it is revoked."""
+    """The page cannot know that a key was stolen. Verifiers ignore the key once it is revoked."""
     asked, stolen = acme.start(), "alice/stolen"
     acme.look(asked, f"{stolen} bob")
     acme.block("alice", "carol dan", keys=frozenset({key(stolen).id}))

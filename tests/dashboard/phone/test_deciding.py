@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What people do on the page when nobody lies."""
+"""Tests approving and rejecting on the approval page when all parties are honest."""
 
 from datetime import timedelta
 from pathlib import Path

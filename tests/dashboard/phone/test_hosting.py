@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page is written for a host, and agents compare it there."""
+"""Tests generating the approval page, and the agents' check of the hosted copy."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,7 +21,7 @@ OURS = write_page("https://releases.acme.example")
 
 
 class Agent:
-    """Its policy lists a passkey of pia for one page."""
+    """A fake agent whose policy lists a passkey for pia at the given origin."""
 
     def __init__(self, origin: str) -> None:
         pia = replace(signer("pia", "security"), keys=(replace(key("pia/phone"), application=origin),))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the coordinator answers to callers who need no browser."""
+"""Tests the approval page's API by calling it directly, without a browser."""
 
 import gc
 import itertools
@@ -80,8 +80,9 @@ def count_function_calls(work: Callable[[], object]) -> int:
 @pytest.mark.parametrize("path", ["decisions", "enrollments"])
 @pytest.mark.parametrize("place", ["body", "payload"])
 def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
-    path: str, place: str, acme: PhoneHarness
+    path: str, place: str, new_acme: PhoneHarness
 ) -> None:
+    acme = new_acme  # Loading the open requests of other tests would also count as function calls.
     body = b"[" + b'{"a":1},' * 80_000 + b"1]"
     if place == "payload":
         decision = approval("pia/phone", acme.start(), now(), "product")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A colleague without a computer joins real processes, and completes a release."""
+"""An end-to-end test in which a person joins and approves a release using only a phone."""
 
 from contextlib import closing
 
@@ -29,7 +29,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
         phone.page.evaluate("localStorage.clear()")
         assert (phone.open(link), "already been used" in phone.words) == ("Cannot open this link", True)
         added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
-        assert f"{key} (passkey at {PAGE})" in added.text
+        assert f"passkey for pia, registered at {PAGE}: {key}" in added.text
         team.sign_proposal("bob")
 
         started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One release with a failed test and a new install script, through real processes: every view says so."""
+"""An end-to-end test that every view reports a release's failed test and its new install script."""
 
 import csv
 import json
@@ -37,7 +37,7 @@ CODES = ["install-script", "tests-failed"]
 DESPITE = f"--accept-warnings {','.join(CODES)} --yes --reason"
 FOUND = ("postinstall: node setup.js", "The tests did not pass", "rejects an expired certificate")
 KINDS = ("a new script runs at installation", "a test failed")
-"""A mail names only these."""
+"""The only descriptions of the warnings that an email contains."""
 BOTH = ("alice approved (accepted 2 warnings)", "pia approved (accepted 2 warnings)")
 
 

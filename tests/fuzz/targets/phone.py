@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The approval page's script, in Node, between a hostile coordinator and pia.
+"""Fuzzes the approval page's script in Node.js with responses from a malicious coordinator.
 
 An input is a draft as ``thief`` seals it.  Line 3 is the request of pia's link, and the last line the answer,
 in which ``<b3>`` is line 3 in base64.
@@ -60,7 +60,7 @@ _REQUEST_LINE: Final = 3
 
 
 def _write_draft() -> bytes:
-    """alice has signed an alarm, and bob nothing.  What no thief can sign stands there with its signature."""
+    """Return the seed input, in which alice signed a critical finding and bob signed no findings."""
     why, found = _SALT + b"Faster.", [_SALT + write_findings(findings) for findings in ([_ALARM], [])]
     asked = request(
         "rita", _POLICY, START, notes=RequestNotes(deadline=START + DAY, reason=digest_of(why)).to_json()
@@ -89,7 +89,7 @@ _DRAFT: Final = _write_draft()
 _OWNERS: Final = Attacker(CompromiseLevel.EVERYTHING)
 _TRUE_LINES: Final = _OWNERS.seal(_DRAFT)
 _last: Final[dict[str, Any]] = {"blocks": (), "seconds": 0}
-"""What Node has last answered."""
+"""The most recent response from the Node.js process."""
 SCRIPT = re.findall(r'(?s)<script type="module">(.*)</script>', write_page("https://acme.example").decode())[
     0
 ]
@@ -141,7 +141,7 @@ def read_answer(data: bytes) -> bool:
 
 
 def drafts() -> Iterator[bytes]:
-    """After any change of the request, the devices' decisions are false, and nothing is offered."""
+    """Yield seed inputs. Some omit the hardware-signed decisions, which any change would invalidate."""
     without_devices = re.sub(rb'(<e7 bob>),.*?(],"attachments)', rb"\1\2", _DRAFT)
     for theft in CompromiseLevel.NOTHING, CompromiseLevel.ALL_BUT_A_QUORUM:
         yield from (bytes([theft]) + draft for draft in (without_devices, _DRAFT))
