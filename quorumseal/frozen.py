@@ -67,7 +67,7 @@ def visible_field_names(cls: type[Frozen]) -> tuple[str, ...]:
     return tuple(name for name, hint in annotations if _HIDDEN not in getattr(hint, "__metadata__", ()))
 
 
-def instant_text(at: datetime) -> str:
+def format_timestamp(at: datetime) -> str:
     """Format a time as an RFC 3339 timestamp in UTC with milliseconds: ``2026-11-20T14:07:00.000Z``."""
     if at.tzinfo is None:
         raise ValueError("the datetime must have a time zone")
@@ -96,7 +96,7 @@ def plain(value: object) -> Plain:
         case str():
             return str(value)
         case datetime():
-            return instant_text(value)
+            return format_timestamp(value)
         case Mapping():
             return {str(name): plain(item) for name, item in value.items()}
         case frozenset() | set():

@@ -69,7 +69,7 @@ class AgentAddOnHost:
         """
         agent = self._agent
         try:
-            return agent.link.call_add_on(add_on, message, wait_seconds=wait_seconds)
+            return agent.transport.call_add_on(add_on, message, wait_seconds=wait_seconds)
         except QuorumsealError:
             if agent.home.read_settings() != agent.settings:
                 self._agents.pop(threading.current_thread()).close()

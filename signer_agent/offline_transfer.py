@@ -54,7 +54,7 @@ def _is_initial_setup(agent: Agent) -> bool:
     return agent.home.read_trust() is None and agent.read_unconfirmed() is None
 
 
-def write_copy(agent: Agent, path: str) -> None:
+def write_log_export(agent: Agent, path: str) -> None:
     """Write a log export, which is used by air-gapped signers, by auditors, and to restore a coordinator.
 
     If the replica cannot be updated, this function exports its current contents, and the agent records the
@@ -67,8 +67,10 @@ def write_copy(agent: Agent, path: str) -> None:
             *(decision.decision for decision in ceremony_state.ceremony.decisions),
         ):
             agent.attachments(attachments_of(statement))
-    if state is not None and agent.stale is None:
-        agent.attachments(set(_text_attachment_digests(agent.replica)) - stored_digests(agent.replica.file))
+    if state is not None and agent.sync_error is None:
+        agent.attachments(
+            set(_text_attachment_digests(agent.replica)) - stored_digests(agent.replica.database)
+        )
     pending = agent.pending_if_possible()
     enrollments = (SignedItem(envelope=envelope, is_enrollment=True) for envelope in pending.enrollments)
     write_transfer_file(path, chain(agent.copy() if state else (), pending.proposals, enrollments))
@@ -120,16 +122,16 @@ def _read_deliverable(
 def _send(
     agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, attachments: Sequence[Attachment]
 ) -> QuorumsealError | None:
-    agent.allowance.add(STATEMENT_SECONDS)
+    agent.time_budget.add(STATEMENT_SECONDS)
     try:
         if isinstance(item, CosignedCheckpoint):
-            agent.link.cosign(item.note)
+            agent.transport.cosign(item.note)
         elif isinstance(item, Proposal):
-            agent.link.put_proposal(item)
+            agent.transport.put_proposal(item)
         elif item.is_enrollment:
-            agent.link.enroll(item.envelope)
+            agent.transport.enroll(item.envelope)
         else:
-            agent.link.submit(item.envelope, attachments)
+            agent.transport.submit(item.envelope, attachments)
     except QuorumsealError as error:
         if error.code == "coordinator.unreachable":
             raise

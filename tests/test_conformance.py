@@ -18,7 +18,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
-from quorumseal.kernel.witness_state import WitnessState, append, open_ledger
+from quorumseal.kernel.witness_state import WitnessState, append, open_witness_state
 
 PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"
@@ -43,7 +43,7 @@ def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
         try:
             entry = read_entry(line)
             witness_state = (
-                open_ledger(entry, root, at=at)
+                open_witness_state(entry, root, at=at)
                 if witness_state is None
                 else append(witness_state, entry, at=at)
             )

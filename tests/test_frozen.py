@@ -17,7 +17,7 @@ from quorumseal.frozen import (
     field,
     field_annotations,
     fields,
-    instant_text,
+    format_timestamp,
     plain,
     replace,
     visible_field_names,
@@ -170,7 +170,7 @@ def test_programs_read_fields_by_their_names_and_everything_inside() -> None:
 
 def test_an_instant_without_a_zone_is_a_mistake_of_the_caller() -> None:
     with pytest.raises(ValueError, match="time zone"):
-        instant_text(datetime(2026, 11, 20))  # noqa: DTZ001 - the mistake in question
+        format_timestamp(datetime(2026, 11, 20))  # noqa: DTZ001 - the mistake in question
 
 
 SECRET_FIELDS = [

@@ -15,7 +15,7 @@ from coordinator.membership.membership import Membership
 from coordinator.writer.writer import Writer
 from quorumseal.addon_api.rpc import JobAdmission
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.wire.auth_tokens import CALL_HEADER, VERSION_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, VERSION_HEADER, AuthToken
 
 _OPEN_TO_INVITATIONS: Final = ("GetInvitation", "Enroll")
 _OPEN_TO_BLOCKED_ROOT_MEMBERS: Final = ("ReadLog", "GetProposals", "PutProposal")
@@ -40,7 +40,7 @@ class Authenticator:
 
     def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
         """Authenticate and authorize an RPC, and return its caller. Raise ``QuorumsealError`` on failure."""
-        token = AuthToken.read([str(value) for name, value in metadata if name == CALL_HEADER])
+        token = AuthToken.read([str(value) for name, value in metadata if name == AUTH_HEADER])
         caller = self._membership.find_caller(token.key)
         if caller is None:
             raise QuorumsealError("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
@@ -52,7 +52,7 @@ class Authenticator:
         clock = self._writer.clock
         clock.compare_with_caller(token.signed_at)
         at = clock.now()
-        require(token.holds_at(at), "caller.clock", at=at)
+        require(token.is_valid_at(at), "caller.clock", at=at)
         require(method in _OPEN_TO_INVITATIONS or not caller.is_invitation, "caller.not_allowed")
         return caller
 
@@ -62,7 +62,7 @@ class Authenticator:
         if admit is None or head is None:
             raise QuorumsealError("job.closed")
         _check_version(metadata)
-        header = ",".join(str(value) for name, value in metadata if name == CALL_HEADER)
+        header = ",".join(str(value) for name, value in metadata if name == AUTH_HEADER)
         job = await admit(header, head.state)
         return Caller(name=job.person, key=job.key, account=f"job of {job.person}", start_for_job=job.start)
 

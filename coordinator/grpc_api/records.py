@@ -13,7 +13,7 @@ from coordinator.storage.storage import Transaction
 from quorumseal.errors import require
 from quorumseal.frozen import fields
 from quorumseal.record.record import digests_to_read, make_record
-from quorumseal.rules.ceremony_state import cases_of, newest_releases
+from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
 from quorumseal.rules.state import LogState
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
@@ -25,7 +25,7 @@ def read_record(
     transaction: Transaction, state: LogState, product: str, version: str, *, at: datetime
 ) -> wire.Record:
     """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
-    ceremonies = cases_of(transaction, product, version)
+    ceremonies = ceremonies_of(transaction, product, version)
     require(bool(ceremonies), "release.unknown")
     record = make_record(
         ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at

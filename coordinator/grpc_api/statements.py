@@ -26,7 +26,7 @@ def take_statement(
     envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
 ) -> None:
     """Log a statement and store its attachments. If the attachments are rejected, nothing is logged."""
-    state_machine = batch.step
+    state_machine = batch.state_machine
     before = state_machine.state
     require(before is not None, "coordinator.not_founded")
     statement = state_machine.submit(envelope)

@@ -14,7 +14,7 @@ from coordinator.storage.storage import Transaction
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.key_blocks import standing_votes
+from quorumseal.rules.key_blocks import active_votes
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.proposals import Enrollment
 
@@ -63,7 +63,7 @@ def store_sponsored_invitations(transaction: Transaction, members: MemberDirecto
     if members.state is None:
         return
     in_use = set(_owners_of_keys(members, but=None))
-    for vote in standing_votes(members.state.votes, members.blocked, at=at):
+    for vote in active_votes(members.state.votes, members.blocked, at=at):
         if (key := vote.invitation) is not None and key.id not in in_use:
             in_use.add(key.id)
             expires, had = vote.at + INVITATION_LIFETIME, members.listed.get(vote.owner)

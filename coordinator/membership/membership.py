@@ -92,14 +92,14 @@ class Membership:
 
     def take_proposal(self, sent: Proposal, caller: Caller, batch: Batch) -> None:
         """Store a policy proposal that a caller sent, or add its signatures to the stored proposal."""
-        keys, at = self._writer.keys, batch.step.at
+        keys, at = self._writer.keys, batch.state_machine.at
         take_proposal(batch.transaction, _members_of(batch), sent, keys, account=caller.account, at=at)
 
     def adopt(self, batch: Batch) -> None:
         """Adopt a fully signed proposal, if there is one."""
-        before, complete = batch.step.state, complete_proposals(_members_of(batch))
-        adopt_first_valid(batch.step, complete, self._writer.keys)
-        if batch.step.state is not before:
+        before, complete = batch.state_machine.state, complete_proposals(_members_of(batch))
+        adopt_first_valid(batch.state_machine, complete, self._writer.keys)
+        if batch.state_machine.state is not before:
             run_maintenance(batch)
 
     def _follow(self) -> float:
@@ -126,14 +126,14 @@ class Membership:
 
 
 def _members_of(batch: Batch) -> MemberDirectory:
-    return MemberDirectory(load_membership(batch.transaction), batch.step.state)
+    return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
 
 
 def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> None:
     """Verify a signed enrollment and store it. This is a work item for the writer."""
     enrollment = open_enrollment(envelope)
     require(enrollment.organisation == organisation, "enrollment.voucher")
-    enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.step.at)
+    enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.state_machine.at)
     run_maintenance(batch)
 
 
@@ -143,6 +143,6 @@ def run_maintenance(batch: Batch) -> None:
     This runs in the writer.
     """
     members = _members_of(batch)
-    store_sponsored_invitations(batch.transaction, members, at=batch.step.at)
-    retire_credentials(batch.transaction, members, at=batch.step.at)
-    maintain_proposals(batch.transaction, members, at=batch.step.at)
+    store_sponsored_invitations(batch.transaction, members, at=batch.state_machine.at)
+    retire_credentials(batch.transaction, members, at=batch.state_machine.at)
+    maintain_proposals(batch.transaction, members, at=batch.state_machine.at)

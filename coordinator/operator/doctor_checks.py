@@ -25,7 +25,13 @@ from coordinator.storage.location import find_timeline
 from coordinator.storage.replication import count_replicas, is_synchronous
 from coordinator.storage.sessions import has_serving_coordinator
 from coordinator.storage.storage import Storage
-from quorumseal.cli.diagnostics import DiagnosticResult, fine, refused, warning, wrong
+from quorumseal.cli.diagnostics import (
+    DiagnosticResult,
+    failed_check,
+    passed_check,
+    result_from_error,
+    warning,
+)
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.keys.sources import SSH_AGENT
@@ -61,7 +67,7 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
         try:
             found.extend(part(settings, at))
         except UserFacingError as error:
-            found.append(refused(settings.directory.complete(error)))
+            found.append(result_from_error(settings.directory.complete(error)))
         yield from (result for result in found if result.says not in reported)
         reported.update(result.says for result in found)
 
@@ -70,7 +76,9 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
     try:
         health = fetch_health(settings)
     except TimeoutError:
-        yield wrong("The coordinator is running but does not respond", "Kill its process, and restart it.")
+        yield failed_check(
+            "The coordinator is running but does not respond", "Kill its process, and restart it."
+        )
         return
     if health is not None:
         yield from _examine_running(settings, health)
@@ -80,14 +88,16 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
     except OSError as error:
         next_step = "Stop the program that uses this port, or change the listen setting."
         reason = os.strerror(error.errno or 0)
-        yield wrong(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
+        yield failed_check(f"The coordinator cannot listen on {settings.listen}: {reason}", next_step)
     command = settings.directory.command("coordinator run")
-    yield wrong("The coordinator is not running", "To start it", command)
+    yield failed_check("The coordinator is not running", "To start it", command)
 
 
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
-    yield fine(f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}")
-    yield from (refused(settings.directory.complete(error)) for error in health.faults)
+    yield passed_check(
+        f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}"
+    )
+    yield from (result_from_error(settings.directory.complete(error)) for error in health.faults)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
@@ -101,13 +111,13 @@ def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagno
         with storage.engines.reading() as connection:
             is_served = storage.engines.postgresql and has_serving_coordinator(connection)
         if not is_served:
-            yield wrong(
+            yield failed_check(
                 "No coordinator is active",
                 "If a failover is in progress, try again in a few seconds. Otherwise, read this "
                 "coordinator's application log to see why it does not take over.",
             )
         if rollback := find_rollback(storage, settings.high_water_mark):
-            yield refused(settings.directory.complete(rollback))
+            yield result_from_error(settings.directory.complete(rollback))
 
 
 def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
@@ -118,10 +128,10 @@ def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
         timeline = find_timeline(connection)
     found = []
     if synchronous and replicas:
-        found.append(fine("PostgreSQL replicates synchronously"))
+        found.append(passed_check("PostgreSQL replicates synchronously"))
     elif synchronous:
         says = "Nothing can be written, because PostgreSQL needs a synchronous replica and none is connected"
-        found.append(wrong(says, "Start a replica, or repair its connection to the primary."))
+        found.append(failed_check(says, "Start a replica, or repair its connection to the primary."))
     elif replicas:
         says = "PostgreSQL replicates asynchronously, so a failover can lose log entries"
         next_step = (
@@ -162,7 +172,7 @@ def _try_address(address: str, tls: ServerTls) -> DiagnosticResult:
     if tls.is_self_signed and certificate != tls.der:
         next_step = "Configure any proxy for TLS passthrough, and give every standby the same certificate."
         return warning(f"{address} presents a different certificate, which agents will reject", next_step)
-    return fine(f"{address} is reachable")
+    return passed_check(f"{address} is reachable")
 
 
 def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
@@ -175,13 +185,13 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
     if state is None:
         yield _check_initial_setup(settings, pending)
         return
-    yield fine(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
+    yield passed_check(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
     yield _check_policy_expiry(state, at)
     if isinstance(state.settings, Unreadable):
         says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
-        yield wrong(says, "Upgrade Quorumseal on this server.")
+        yield failed_check(says, "Upgrade Quorumseal on this server.")
     elif state.settings.jobs:
-        yield fine(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
+        yield passed_check(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
     for proposal in (
         proposal for proposal in pending.proposals if proposal.policy.log.key != state.policy.log.key
     ):
@@ -196,7 +206,7 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
             next_step = "Before they sign, copy the key to this server, and add it to the log_key setting."
             yield warning("This coordinator does not have the proposed log key", next_step)
     if standbys := [visible(coordinator.machine) for coordinator in coordinators if not coordinator.writes]:
-        yield fine(f"Standby coordinators: {names_text(standbys)}")
+        yield passed_check(f"Standby coordinators: {names_text(standbys)}")
 
 
 def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyChanges) -> DiagnosticResult:
@@ -213,7 +223,7 @@ def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
     """Check the policy's expiry. This only warns, because renewing the policy needs a running coordinator."""
     expires = state.policy.expires
     if expires - at > RENEWAL_NOTICE:
-        return fine(f"The policy is valid until {day_text(expires)}")
+        return passed_check(f"The policy is valid until {day_text(expires)}")
     says = f"No releases can be approved from {day_text(expires)}, when the policy expires"
     return warning(says, "To renew the policy, ask an administrator to run", "quorumseal policy edit --renew")
 
@@ -228,19 +238,23 @@ def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagno
                 says = f"Other users of this computer can read {name}"
                 yield warning(says, "To remove their access", f"chmod o= {name}")
         except OSError as error:
-            yield wrong(f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting.")
+            yield failed_check(
+                f"Cannot read {name}: {error.strerror}", "Restore the file, or correct the setting."
+            )
     for log_key in settings.log_key:
         settings.open_log_key(log_key)
-    yield fine("The log key can be loaded")
+    yield passed_check("The log key can be loaded")
 
 
 def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterator[DiagnosticResult]:
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     says = f"The TLS certificate is valid until {day_text(tls.expires)}"
     if tls.expires - at <= _CERTIFICATE_NOTICE:
-        yield (warning if at < tls.expires else wrong)(says, "Replace its files. No restart is needed.")
+        yield (warning if at < tls.expires else failed_check)(
+            says, "Replace its files. No restart is needed."
+        )
     elif not tls.is_self_signed:
-        yield fine(says)
+        yield passed_check(says)
 
 
 def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -250,7 +264,7 @@ def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator
         name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
         if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
             next_step = "Make the coordinator's user the owner of this directory, or configure another one."
-            yield wrong(f"The coordinator cannot write to {name}", next_step)
+            yield failed_check(f"The coordinator cannot write to {name}", next_step)
         elif free < _LOW_FREE_BYTES:
-            make_result = warning if free > _MIN_FREE_BYTES else wrong
+            make_result = warning if free > _MIN_FREE_BYTES else failed_check
             yield make_result(f"Only {free >> 20} MiB of disk space is left in {name}", "Free up some space.")

@@ -28,7 +28,7 @@ from coordinator.server.settings import (
 )
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
-from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
+from quorumseal.governance.bootstrap import read_initial_signers, suggest_policy_file
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -80,7 +80,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     policy_file = _choose_policy_file(options)
-    organisation, _ = read_founders(policy_file, options.policy or POLICY_FILE)
+    organisation, _ = read_initial_signers(policy_file, options.policy or POLICY_FILE)
     if options.policy is not None and organisation != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")

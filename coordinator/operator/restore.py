@@ -17,7 +17,7 @@ from coordinator.storage.storage import Storage
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.rules.state import LogState
-from quorumseal.system.files import open_plain_file
+from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -114,7 +114,7 @@ def check_stopped(settings: CoordinatorSettings) -> None:
 
 
 def _organization_of(file: Path) -> str:
-    with open_plain_file(str(file)):
+    with open_regular_file(str(file)):
         pass  # Opening the file raises a specific error if it cannot be read.
     if is_backup(file):
         return examine_backup(file, None)[0]

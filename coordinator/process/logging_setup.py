@@ -15,7 +15,7 @@ from enum import StrEnum
 from typing import Final
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.proofs.strict_json.values import instant_text, truncate_to_milliseconds
+from quorumseal.proofs.strict_json.values import format_timestamp, truncate_to_milliseconds
 from quorumseal.terminal.untrusted_text import visible
 
 _MAX_MESSAGE_CHARS: Final = 4000
@@ -89,7 +89,7 @@ def _fields_of(record: logging.LogRecord) -> dict[str, str]:
 
 
 def _time_of(record: logging.LogRecord) -> str:
-    return instant_text(truncate_to_milliseconds(datetime.fromtimestamp(record.created, UTC)))
+    return format_timestamp(truncate_to_milliseconds(datetime.fromtimestamp(record.created, UTC)))
 
 
 def _traceback(formatter: logging.Formatter, record: logging.LogRecord) -> str:

@@ -16,13 +16,13 @@ from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_b
 from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
-from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.publication import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.wire.transport import PendingDelivery, PublishedRelease
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
@@ -81,10 +81,10 @@ class BundleWriter:
         name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
-                ceremony_state = load_case(transaction, request)
+                ceremony_state = load_ceremony(transaction, request)
                 name, bundle = bundle_name(ceremony_state), write_bundle(ceremony_state, transaction)
                 is_valid = ceremony_state.request.action.releases and (
-                    standing_of(
+                    validity_of(
                         ceremony_state, head.state, transaction, at=self._writer.clock.now()
                     ).condition
                     is Validity.GOOD
@@ -147,7 +147,7 @@ class DirectorySync:
         with self._add_on_files_lock:
             with self._writer.storage.reading() as transaction:
                 files = read_add_on_files(transaction, release)
-            write_beside(str(self._directory.path), release, files.items())
+            write_sidecars(str(self._directory.path), release, files.items())
 
     def _work(self) -> float:
         if not self._writer.is_serving:

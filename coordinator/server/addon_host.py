@@ -112,7 +112,7 @@ class CoordinatorHost:
         ]
 
     def renew_status(self, max_age: timedelta) -> None:
-        self._writer.run(lambda batch: batch.step.refresh_status(max_age)).result()
+        self._writer.run(lambda batch: batch.state_machine.refresh_status(max_age)).result()
 
     def proposals(self) -> Sequence[Proposal]:
         with self._writer.storage.reading() as transaction:

@@ -5,7 +5,7 @@ from coordinator.membership.operations import store_bootstrap_config
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.governance.bootstrap import read_founders
+from quorumseal.governance.bootstrap import read_initial_signers
 from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES
 from quorumseal.kernel.signers import Key
 from quorumseal.system.files import read_bytes
@@ -34,7 +34,7 @@ def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSett
     """
     path = str(settings.directory.path / POLICY_FILE)
     policy_file = read_policy_file(path)
-    organisation, initial_signers = read_founders(policy_file, path)
+    organisation, initial_signers = read_initial_signers(policy_file, path)
     if organisation != settings.organisation:
         reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
         raise UserFacingError("usage.settings", reason, "Correct the organization's name in that file.")

@@ -30,7 +30,7 @@ def keyless_environment() -> dict[str, str]:
     }
 
 
-def ask_child(module: str, request: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
+def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
     """Run a worker module with ``request`` as its standard input, and return its standard output.
 
     Raises:

@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
 
-AGENDA: Final = "agenda"
+CURSOR_KEY: Final = "agenda"
 """The database key under which an add-on's ``DeliveryCursor`` is stored."""
 
 
@@ -38,7 +38,7 @@ def find_delivered(
     return None if stored is None else read_file(stored, DeliveryRecord)
 
 
-def keep_delivered(
+def store_delivered(
     put_value: Callable[[str, str, bytes | None], None],
     add_on: str,
     release: str,

@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Final, TextIO
 
-from quorumseal.addon_api.child_process import ask_child
+from quorumseal.addon_api.child_process import run_worker
 from quorumseal.addon_api.inspectors import InspectionInput
 from quorumseal.addon_registry import DIFF_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -34,7 +34,7 @@ class DiffFormat(StrEnum):
     JSON = "json"
 
     @classmethod
-    def asked(cls, *, as_page: bool, as_json: bool) -> "DiffFormat":
+    def from_options(cls, *, as_page: bool, as_json: bool) -> "DiffFormat":
         """Return the format that ``--html`` and ``--json`` select. ``--html`` takes precedence."""
         return cls.PAGE if as_page else cls.JSON if as_json else cls.SCREEN
 
@@ -50,14 +50,14 @@ class DiffParams(JsonObject):
     """The local Git repository or commit that was given with ``--source``."""
 
 
-def ask_for_diff(params: DiffParams) -> str:
+def render_diff_in_worker(params: DiffParams) -> str:
     """Run the diff worker, and return the diff in the format that ``params`` specifies."""
     if not DIFF_READERS:
         reason = "Viewing a diff requires the inspect add-on, which is missing"
         raise UserFacingError("usage.install", reason, "Reinstall Quorumseal with all of its add-ons.")
     request = json.dumps(params.to_json()).encode()
     try:
-        return ask_child(
+        return run_worker(
             DIFF_READERS[0], request, max_bytes=_MAX_DIFF_BYTES, max_seconds=MAX_DIFF_SECONDS
         ).decode()
     except QuorumsealError:

@@ -58,7 +58,7 @@ class Hook(Generic[_Module]):
 class PlatformSignatureVerifier(Protocol):
     """Implements ``quorumseal verify --platform-signed``."""
 
-    def judge_copies(
+    def verify_platform_signed_files(
         self,
         paths: Sequence[str],
         named: Sequence[str],
@@ -73,7 +73,7 @@ class PlatformSignatureVerifier(Protocol):
 class ImageVerifier(Protocol):
     """Implements ``quorumseal verify --image``."""
 
-    def judge_image(
+    def verify_image_reference(
         self, address: str, context: TrustContext, options: VerifyOptions, /
     ) -> VerificationResult:
         """Verify that a container image belongs to an approved release, or raise an error."""
@@ -108,7 +108,7 @@ class PasskeyInviter(Protocol):
 class JobRequester(Protocol):
     """Implements ``quorumseal request --as-job`` and ``--print-audience``."""
 
-    def ask_as_job(
+    def request_as_job(
         self,
         release: tuple[str, str],
         artifacts: tuple[Subject, ...],

@@ -8,7 +8,7 @@ that has unlocked the signing key.
 from collections.abc import Sequence
 from typing import Final
 
-from quorumseal.addon_api.child_process import ask_child
+from quorumseal.addon_api.child_process import run_worker
 from quorumseal.addon_registry import IMAGE_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
@@ -51,7 +51,7 @@ class ImageLookupFailure(JsonObject):
     next_step: str
 
     @property
-    def is_away(self) -> bool:
+    def is_unavailable(self) -> bool:
         """Whether the image was unavailable. If not, the registry returned an unacceptable image."""
         return self.code in UNAVAILABLE_CODES
 
@@ -84,7 +84,7 @@ def describe(
     request, seconds = write_file(ImageQueries(images=tuple(queries))), 2 * MAX_DESCRIPTION_SECONDS
     for module in modules:
         try:
-            response = ask_child(module, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+            response = run_worker(module, request, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
             found = read_file(response, ImageDescriptions).images
             require(len(found) == len(queries), "format.malformed")
         except QuorumsealError:

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from quorumseal.addon_api.child_process import ask_child
+from quorumseal.addon_api.child_process import run_worker
 from quorumseal.addon_registry import INSPECTED_CHECKS, INSPECTORS
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.strict_json.document import read_json
@@ -121,7 +121,7 @@ def inspect(
 def _run_inspector(module: str, inputs: InspectionInput, max_seconds: float) -> InspectionResult:
     request = json.dumps(inputs.to_json()).encode()
     try:
-        response = ask_child(module, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
+        response = run_worker(module, request, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
         return InspectionResult.read(FieldReader(read_json(response, max_bytes=MAX_INSPECTION_BYTES)))
     except QuorumsealError:
         message = f"The files and evidence were not inspected because {module} failed or timed out"

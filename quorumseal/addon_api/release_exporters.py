@@ -12,23 +12,23 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TypeAlias
 
 from quorumseal.addon_api.delivery_state import (
-    AGENDA,
+    CURSOR_KEY,
     DeliveryCursor,
     DeliveryRecord,
     find_delivered,
-    keep_delivered,
+    store_delivered,
 )
 from quorumseal.addon_api.host import reporting
 from quorumseal.addon_api.log_subscribers import MAX_PAUSE_SECONDS, WAIT_SECONDS, SubscriberHost
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, labelled_cases, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.publication import witnessed_since
 from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 
 Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
 """A function that identifies what the exported files depend on apart from the release, such as a key.
@@ -37,7 +37,7 @@ When the returned string changes, the files are withdrawn and published again.
 """
 
 
-def publish_beside(
+def publish_sidecars(
     host: SubscriberHost,
     add_on: str,
     make: Callable[[CeremonyState], Mapping[str, bytes]],
@@ -90,13 +90,13 @@ class ReleaseExporter:
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Queue the releases that new log entries affect, and process the queue for about one second."""
-        stored_cursor = self._host.get_value(self._add_on, AGENDA)
+        stored_cursor = self._host.get_value(self._add_on, CURSOR_KEY)
         cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
         if self._host.entries(cursor.position, wait_seconds=wait_seconds):
             with self._host.log() as (state, history):
                 touched = [
                     ceremony_state.release
-                    for ceremony_state in touched_since(cursor.position, state, history)
+                    for ceremony_state in releases_affected_since(cursor.position, state, history)
                 ]
             for release in touched:
                 self._retries.pop(release, None)
@@ -115,7 +115,7 @@ class ReleaseExporter:
                 finished.add(release)
         cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
         if (written := write_file(cursor)) != stored_cursor:
-            self._host.put_value(self._add_on, AGENDA, written)
+            self._host.put_value(self._add_on, CURSOR_KEY, written)
 
     def _attempt(self, release: str) -> bool:
         due, pause = self._retries.get(release, (0, WAIT_SECONDS))
@@ -137,13 +137,13 @@ class ReleaseExporter:
         """
         record = find_delivered(self._host.get_value, self._add_on, release)
         with self._host.log() as (state, history):
-            cases = labelled_cases(history, index_keys.released(*release.split("@", 1)))
+            cases = find_ceremonies(history, index_keys.released(*release.split("@", 1)))
             conditions = {
-                standing_of(ceremony_state, state, history, at=self._host.now()).condition: ceremony_state
+                validity_of(ceremony_state, state, history, at=self._host.now()).condition: ceremony_state
                 for ceremony_state in cases
                 if ceremony_state.release == release
             }
-            earlier = None if record is None else load_case(history, record.request)
+            earlier = None if record is None else load_ceremony(history, record.request)
         ceremony_state = conditions.get(Validity.GOOD)
         wanted = (
             DeliveryRecord(
@@ -153,18 +153,18 @@ class ReleaseExporter:
             else None
         )
         if record is not None and earlier is not None and replace(record, is_done=False) != wanted:
-            keep_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
+            store_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
             self._withdraw(earlier)
-            keep_delivered(self._host.put_value, self._add_on, release, record := None)
+            store_delivered(self._host.put_value, self._add_on, release, record := None)
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
-            keep_delivered(self._host.put_value, self._add_on, release, wanted)
+            store_delivered(self._host.put_value, self._add_on, release, wanted)
             self._publish(ceremony_state)
-            keep_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
+            store_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions
 
 
-def touched_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
+def releases_affected_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
     """Yield the releases whose validity may have been changed by the log entries from ``position`` onward."""
     yield from (
         ceremony_state
@@ -177,12 +177,12 @@ def touched_since(position: int, state: LogState, history: LogHistory) -> Iterat
         for stored in history.find(index_keys.revocations(), newest=max_count)
         if stored.position >= position
     )
-    products = {load_case(history, stored.entry.ceremony or "").request.product for stored in revocations}
+    products = {load_ceremony(history, stored.entry.ceremony or "").request.product for stored in revocations}
     for product in products:  # A revocation applies to the same files in every version (V6).
-        yield from labelled_cases(history, index_keys.released(product))
+        yield from find_ceremonies(history, index_keys.released(product))
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
         old, new = LoggedPolicy.of(before.position, before.entry).policy, state.policy
         has_other_keys = (old.revoked_keys, old.release_keys) != (new.revoked_keys, new.release_keys)
         if has_other_keys or old.log.origin != new.log.origin:
-            cases = labelled_cases(history, index_keys.COMMITS)
+            cases = find_ceremonies(history, index_keys.COMMITS)
             yield from (ceremony_state for ceremony_state in cases if ceremony_state.request.action.releases)

@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.artifact_files import ArtifactFile
-from quorumseal.system.files import not_plain, open_plain_file, reading
+from quorumseal.system.files import not_regular_file_error, open_regular_file, reading
 from quorumseal.terminal.screen import Progress
 from quorumseal.terminal.untrusted_text import shell_quote
 
@@ -58,7 +58,7 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Un
 def find_file(path: str) -> UnhashedFile:
     """Return the file at a path. Raise an error if the path is a symbolic link or not a regular file."""
     _refuse_link(path)
-    with open_plain_file(path) as file:
+    with open_regular_file(path) as file:
         return UnhashedFile(path=path, size=os.fstat(file.fileno()).st_size)
 
 
@@ -69,7 +69,7 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
     try:
         for unhashed_file in found:
             in_directory, digest = unhashed_file.name_in_directory is not None, hashlib.sha256()
-            with open_plain_file(unhashed_file.path, follow_link=False) as file:
+            with open_regular_file(unhashed_file.path, follow_link=False) as file:
                 while count := file.readinto(buffer):
                     digest.update(buffer[:count])
                     done += count
@@ -104,4 +104,4 @@ def _walk(top: str) -> Iterator[UnhashedFile]:
                 elif entry.is_file(follow_symlinks=False):
                     yield UnhashedFile(path=entry.path, size=entry.stat().st_size, name_in_directory=name)
                 else:
-                    raise not_plain(entry.path)
+                    raise not_regular_file_error(entry.path)

@@ -19,7 +19,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 from quorumseal.artifacts.finder import HashedFile
 from quorumseal.kernel.documents import Subject
-from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
 from quorumseal.terminal.screen import Progress
 
 MAX_DOWNLOAD_BYTES: Final = 64 << 30
@@ -114,7 +114,7 @@ def download_artifacts(
             # The requester's file name is not used, because some systems could treat it as a device or drive.
             path, digest = os.path.join(directory, f"download-{number}"), hashlib.sha256()
             with open(path, "xb") as file:
-                for chunk in fetch_pieces(f"{address.rstrip('/')}/{quote(artifact.name)}", limits):
+                for chunk in fetch_chunks(f"{address.rstrip('/')}/{quote(artifact.name)}", limits):
                     file.write(chunk.data)
                     digest.update(chunk.data)
                     done += len(chunk.data)

@@ -11,8 +11,8 @@ from json import JSONDecoder
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from quorumseal.system.files import open_plain_file
-from quorumseal.terminal.untrusted_text import as_name, shell_quote
+from quorumseal.system.files import open_regular_file
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 
 MAX_MANIFEST_BYTES: Final = 8 << 20
 """Registries do not accept manifests larger than this, so larger files need no check."""
@@ -22,7 +22,7 @@ _LENIENT_DECODER: Final = JSONDecoder(object_pairs_hook=tuple, parse_int=str, pa
 """Decodes a JSON object as a tuple of (name, value) pairs, so that duplicate names are preserved."""
 
 
-def check_is_no_manifest(path: str, sha256: bytes, name: str) -> None:
+def check_not_manifest(path: str, sha256: bytes, name: str) -> None:
     """Raise ``UserFacingError`` if a file could be pushed to a registry as an image manifest.
 
     Args:
@@ -30,7 +30,7 @@ def check_is_no_manifest(path: str, sha256: bytes, name: str) -> None:
         sha256: The hash that was computed earlier. It ensures that this check reads the same content.
         name: The artifact name to show in the error.
     """
-    with open_plain_file(path) as file:
+    with open_regular_file(path) as file:
         if file.seek(0, 2) > MAX_MANIFEST_BYTES:
             return
         file.seek(0)
@@ -39,7 +39,9 @@ def check_is_no_manifest(path: str, sha256: bytes, name: str) -> None:
         reason = f"{shell_quote(path)} changed while it was being read"
         raise UserFacingError("artifact.other", reason, "Run the command again.")
     if is_manifest(data):
-        reason = f"{as_name(name)} is the manifest of an image, whose layers would not be reviewed"
+        reason = (
+            f"{quote_untrusted_name(name)} is the manifest of an image, whose layers would not be reviewed"
+        )
         raise UserFacingError("artifact.image_manifest", reason, "A manifest cannot be released as a file.")
 
 

@@ -12,7 +12,7 @@ from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.terminal.untrusted_text import shell_quote
 
 
-def write_beside(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:
+def write_sidecars(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> list[str]:
     """Replace the sidecar directories of a release, and delete any sidecar directory that has no files.
 
     Args:

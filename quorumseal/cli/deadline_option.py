@@ -4,7 +4,7 @@
 from argparse import ArgumentParser, ArgumentTypeError
 
 from quorumseal.errors import FormatError
-from quorumseal.rules.calendar import Span, read_span
+from quorumseal.rules.calendar import Duration, read_duration
 
 
 def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
@@ -13,8 +13,8 @@ def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = 
     parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 
-def _read_span(text: str) -> Span:
+def _read_span(text: str) -> Duration:
     try:
-        return read_span(text)
+        return read_duration(text)
     except FormatError as error:
         raise ArgumentTypeError(str(error.facts["detail"])) from None

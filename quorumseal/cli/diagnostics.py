@@ -28,7 +28,7 @@ class DoctorChecks(Protocol):
         """Run the checks on an agent home directory or a data directory, and yield their results."""
 
 
-def fine(says: str) -> DiagnosticResult:
+def passed_check(says: str) -> DiagnosticResult:
     """Return the result of a check that passed."""
     return DiagnosticResult(mark=Severity.FACT, says=says)
 
@@ -38,12 +38,12 @@ def warning(says: str, next_step: str, command: str = "") -> DiagnosticResult:
     return DiagnosticResult(mark=Severity.WARNING, says=says, next_step=next_step, command=command)
 
 
-def wrong(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+def failed_check(says: str, next_step: str, command: str = "") -> DiagnosticResult:
     """Return a result that makes ``doctor`` fail."""
     return DiagnosticResult(mark=Severity.CRITICAL, says=says, next_step=next_step, command=command)
 
 
-def refused(error: QuorumsealError) -> DiagnosticResult:
+def result_from_error(error: QuorumsealError) -> DiagnosticResult:
     """Convert an error that a check raised into a result that makes ``doctor`` fail."""
     explained = explain_to_member(error)
-    return wrong(explained.reason, explained.next_step, explained.command)
+    return failed_check(explained.reason, explained.next_step, explained.command)

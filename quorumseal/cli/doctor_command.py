@@ -9,7 +9,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.diagnostics import DiagnosticResult, DoctorChecks, refused, wrong
+from quorumseal.cli.diagnostics import DiagnosticResult, DoctorChecks, failed_check, result_from_error
 from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain
@@ -101,9 +101,9 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
         checks: DoctorChecks = import_module(program.module)
         found.extend(checks.examine(directory))  # If a check raises, the earlier results are preserved.
     except QuorumsealError as failure:
-        found.append(refused(failure))
+        found.append(result_from_error(failure))
     except ModuleNotFoundError as error:
-        found.append(wrong(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
+        found.append(failed_check(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
     return found
 
 

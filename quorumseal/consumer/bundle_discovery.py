@@ -65,7 +65,7 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     return []
 
 
-def find_copies(directory: str) -> list[str]:
+def find_platform_signing_statements(directory: str) -> list[str]:
     """Return up to two paths that are named like a release key's statement about platform-signed files.
 
     Two paths are enough for the caller to know whether there is exactly one such statement.

@@ -11,13 +11,13 @@ from functools import cache
 from typing import TypeAlias
 
 from quorumseal.artifacts.digests import UnhashedFile, find_file, hash_files
-from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
+from quorumseal.consumer.trust_context import TrustContext, add_adjacent_status, load_trust_context
 from quorumseal.consumer.verification import (
     VerificationResult,
     VerifyOptions,
     directory_of,
-    judge,
     judge_image,
+    verify_hashed_files,
 )
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import Frozen, replace
@@ -80,7 +80,7 @@ def verify_manifest(
     """
     results: dict[ManifestEntry, Result] = {}
     found: dict[ManifestEntry, UnhashedFile] = {}
-    load_context = cache(gather_knowledge)
+    load_context = cache(load_trust_context)
     for entry in entries:
         try:
             if entry.is_image:
@@ -137,9 +137,9 @@ def _verify_under_one_trust(
     entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile]
 ) -> _Results:
     first = entries[0]
-    base_context = gather_knowledge(first.trust, first.options.status, offline=first.options.offline)
+    base_context = load_trust_context(first.trust, first.options.status, offline=first.options.offline)
     for same_directory in _group(entries, lambda entry: directory_of(entry.path)):
-        trust_context = add_status_beside(base_context, directory_of(same_directory[0].path))
+        trust_context = add_adjacent_status(base_context, directory_of(same_directory[0].path))
         for same_options in _group(same_directory, lambda entry: entry.options):
             yield from _verify_together(same_options, files, trust_context)
 
@@ -151,7 +151,7 @@ def _verify_together(
     options, half = entries[0].options, len(entries) // 2
     result: Result
     try:
-        result = judge(
+        result = verify_hashed_files(
             tuple(files[entry] for entry in entries), directory_of(entries[0].path), trust_context, options
         )
     except UserFacingError as error:

@@ -56,7 +56,7 @@ class TrustContext(Frozen):
         return min(self.status.as_of, at)
 
 
-def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool) -> TrustContext:
+def load_trust_context(trust_path: str, status_path: str | None, *, offline: bool) -> TrustContext:
     """Load the trust file, the specified or downloaded status file, and the saved status file.
 
     If the download fails, the result contains a warning. An invalid status file raises ``UserFacingError``.
@@ -88,7 +88,7 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
     )
 
 
-def add_status_beside(trust_context: TrustContext, directory: str) -> TrustContext:
+def add_adjacent_status(trust_context: TrustContext, directory: str) -> TrustContext:
     """Merge a directory's ``status.json`` into the context, unless another source was configured.
 
     An invalid file causes only a warning, because an attacker who can place the file could also delete it.

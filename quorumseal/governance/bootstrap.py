@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.frozen import replace
 from quorumseal.governance.defaults import suggest_policy_config
-from quorumseal.governance.drafts import DraftBase, Keyring, draft, usual_expiry
+from quorumseal.governance.drafts import DraftBase, Keyring, default_expiry, draft
 from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
@@ -44,7 +44,7 @@ def suggest_policy_file(
     return write_policy_config(suggest_policy_config(organisation, products, roles_of, demo=demo))
 
 
-def read_founders(policy_file: str, file_name: str = "policy.toml") -> tuple[str, tuple[str, ...]]:
+def read_initial_signers(policy_file: str, file_name: str = "policy.toml") -> tuple[str, tuple[str, ...]]:
     """Return the organization's name and the signers to invite, from the text of the first ``policy.toml``.
 
     Raises:
@@ -56,7 +56,7 @@ def read_founders(policy_file: str, file_name: str = "policy.toml") -> tuple[str
     return config.organisation, tuple(name for name in config.roles_of if name not in config.without_keys)
 
 
-def draft_founding(
+def draft_first_policy(
     policy_file: str, enrollments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
 ) -> Proposal:
     """Draft the first root of trust and policy. If a name enrolled twice, the later enrollment is used."""
@@ -82,7 +82,7 @@ def draft_log_change(
         policy,
         history=policy.lineage,
         seen=state.witness_state.head,
-        expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else usual_expiry(at),
+        expires=policy.expires if at + MIN_REMAINING_LIFETIME < policy.expires else default_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
         notes=replace(require_readable(state.settings), at_once=None, unblocks=None).to_json(),
     )

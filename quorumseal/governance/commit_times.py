@@ -19,7 +19,7 @@ from datetime import datetime, timedelta
 from typing import Final, TypeAlias
 
 from quorumseal.rules import index_keys
-from quorumseal.rules.cosignatures import VerifiedCosignature, open_sighting
+from quorumseal.rules.cosignatures import VerifiedCosignature, open_cosignature
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policies import all_policies, find_first_position
 
@@ -66,7 +66,7 @@ class CommitTimes:
         """Return a verified cosignature and the number of entries it covers, including earlier logs."""
         if note.position not in self._opened:
             log = self._logs[note.entry.policy]
-            cosignature = open_sighting(note.entry, log)
+            cosignature = open_cosignature(note.entry, log)
             first = find_first_position(self._history, log.origin) or 0
             self._opened[note.position] = cosignature, first + cosignature.checkpoint.size
         return self._opened[note.position]

@@ -25,7 +25,7 @@ from quorumseal.rules.policy_settings import (
 )
 
 
-def confirmation_text(
+def share_confirmation_message(
     organisation: str, key: str, needed: int, agents: Iterable[AgentKey], dealings: str
 ) -> bytes:
     """Return the message that each holder's agent signs after it has verified its share of a new key."""
@@ -49,10 +49,12 @@ def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
     was, holders = require_settings(current).holders, require_settings(policy).holders
     if holders is None:
         return
-    check_needed(holders.names, holders.needed, policy)
+    check_share_threshold(holders.names, holders.needed, policy)
     if was is None or (was.key, was.making) != (holders.key, holders.making):
         agents = agents_of(holders.names, current)
-        signed = confirmation_text(organisation, holders.key, holders.needed, agents, holders.making.dealings)
+        signed = share_confirmation_message(
+            organisation, holders.key, holders.needed, agents, holders.making.dealings
+        )
         if not (
             agents == agents_of(holders.names, policy)
             and holders.needed <= len(agents) == len(holders.names) == len(holders.making.confirmations)
@@ -64,7 +66,7 @@ def check_holders(organisation: str, current: Policy, policy: Policy) -> None:
             raise unsafe("threshold_key_unconfirmed")
 
 
-def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
+def check_share_threshold(names: frozenset[str], needed: int, policy: Policy) -> None:
     """Check that no single group among the named holders has the ``needed`` number of shares.
 
     The key's signature represents a whole quorum. If a release requires several roles, the holders in one

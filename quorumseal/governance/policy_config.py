@@ -53,7 +53,7 @@ class PolicyConfig(Frozen, kw_only=True):
         return dict(sorted({**people, **self.machines}.items()))
 
 
-def plan_of(root: Root, policy: Policy) -> PolicyConfig:
+def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
     """Return the parts of a root of trust and a policy that ``policy.toml`` can express."""
     settings = require_settings(policy)
     witnesses = frozenset(witness_owner(witness.name) for witness in policy.log.witnesses)

@@ -21,7 +21,7 @@ from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
-from quorumseal.rules.calendar import BusinessCalendar, read_span
+from quorumseal.rules.calendar import BusinessCalendar, read_duration
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.toml_settings import parse_toml
 
@@ -197,7 +197,7 @@ def _read_accounts(table: FieldReader) -> list[JsonValue]:
 
 
 def _read_duration(text: str) -> timedelta:
-    span = read_span(text)
+    span = read_duration(text)
     if not isinstance(span, timedelta):
         raise FormatError("business time is not allowed here, so write a duration like 10m, 12h, or 3d")
     return span

@@ -7,11 +7,11 @@ from datetime import datetime, time
 from itertools import groupby
 from typing import Final
 
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import load_key
-from quorumseal.rules.calendar import write_span
+from quorumseal.rules.calendar import write_duration
 from quorumseal.rules.policy_settings import PolicySettings
 
 _FILE: Final = """\
@@ -117,10 +117,10 @@ def write_policy_config(config: PolicyConfig) -> str:
         rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in config.rules),
         release_keys="".join(map(write_release_key, config.release_keys)),
         settings=settings,
-        deadline=_toml(write_span(settings.deadline)),
+        deadline=_toml(write_duration(settings.deadline)),
         turns=_toml(settings.turns),
-        veto_window=_toml(write_span(settings.veto_window)),
-        report_within=_toml(write_span(settings.report_within)),
+        veto_window=_toml(write_duration(settings.veto_window)),
+        report_within=_toml(write_duration(settings.report_within)),
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         calendar=_lines(settings.calendar.to_json().items()),
@@ -147,7 +147,7 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
 def _expires(at: datetime | None) -> str:
     if at is None:
         return "# expires = 2030-12-31"
-    return f"expires = {at.date() if at.time() == time() else instant_text(at)}"
+    return f"expires = {at.date() if at.time() == time() else format_timestamp(at)}"
 
 
 def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
@@ -162,7 +162,7 @@ def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
     if rule.waivable:
         yield "waivable", rule.waivable
     if rule.lasts is not None:
-        yield "duration", write_span(rule.lasts)
+        yield "duration", write_duration(rule.lasts)
 
 
 def _lines(pairs: Iterable[tuple[str, object]]) -> str:

@@ -17,7 +17,7 @@ from quorumseal.governance.drafts import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.facts import unsafe
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_share_holders import check_holders
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
@@ -32,7 +32,7 @@ from quorumseal.rules.proposals import Proposal, check_valid_successor
 MAX_POLICY_LIFETIME: Final = timedelta(days=2 * 366)
 
 
-def check_founding(
+def check_first_policy(
     proposal: Proposal, organisation: str, name: str, own: tuple[Key, ...], *, at: datetime
 ) -> Root:
     """Check an organization's first policy for one of its initial signers, and return the root of trust.
@@ -132,7 +132,7 @@ def _check_drafted(
     proposal: Proposal, root: Root, keyring: Keyring, base: DraftBase, *, at: datetime
 ) -> None:
     """Reject a proposal unless drafting it again from its own ``policy.toml`` produces the same bytes."""
-    config = read_policy_config(write_policy_config(plan_of(root, proposal.policy)))
+    config = read_policy_config(write_policy_config(policy_config_of(root, proposal.policy)))
     check_policy_config(config, is_first_policy=base.root is None)
     unblocks = unblocks_of(proposal.policy)
     drafted = draft(config, keyring, base, unblocks=unblocks, renews_root=proposal.root is not None, at=at)

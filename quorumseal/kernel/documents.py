@@ -80,7 +80,7 @@ def read_file(data: bytes, kind: type[_Document], *, allow_noncanonical: bool = 
     value = read_json(data, max_bytes=MAX_DOCUMENT_BYTES)
     require(_find_type_field(value, "_type") == kind.TYPE, "format.unknown")
     if not allow_noncanonical:
-        check_spelling(value, data)
+        check_canonical(value, data)
     fields = FieldReader(value)
     fields.text("_type")
     document = kind.read(fields)
@@ -114,7 +114,7 @@ def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Seque
     )
     if kind is None or _find_type_field(value, "_type") != IN_TOTO:
         raise QuorumsealError("format.unknown")
-    check_spelling(value, payload)
+    check_canonical(value, payload)
     fields = FieldReader(value)
     fields.text("_type")
     fields.text("predicateType")
@@ -138,7 +138,7 @@ def write_payload(predicate: Predicate, subjects: Sequence[Subject] = NOTHING) -
     )
 
 
-def check_spelling(value: JsonValue, data: bytes) -> None:
+def check_canonical(value: JsonValue, data: bytes) -> None:
     """Require ``data`` to be the canonical JSON of ``value``, so that no document can have two digests."""
     require(canonical_json(value) == data, "format.malformed")
 

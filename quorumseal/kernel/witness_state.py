@@ -53,7 +53,7 @@ class WitnessState(Frozen):
         return Checkpoint(self.policy.log.origin, self.tree.size, self.tree.root())
 
 
-def open_ledger(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
+def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
     """Check the first entry that a witness reads, and return the witness's initial state.
 
     The entry must contain a policy that was signed by the root with the digest ``pinned``, or by a successor.
@@ -82,7 +82,7 @@ def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> Witnes
         case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
             witness_state = _continue_ceremony(witness_state, entry)
         case EntryType.STATUS:
-            require(entry.holds_head(witness_state.head), "log.status")  # W4
+            require(entry.records_head(witness_state.head), "log.status")  # W4
         case _:
             pass  # Only W1 applies to notes, which exist for the coordinator's own rules.
     return _record(witness_state, entry, at)
@@ -107,7 +107,7 @@ def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
         active_revocations = {
             outcome
             for outcome in witness_state.outcomes
-            if outcome.revocation and outcome.revocation.holds_at(entry.at)
+            if outcome.revocation and outcome.revocation.is_active_at(entry.at)
         }
         require(
             {*active_revocations, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),

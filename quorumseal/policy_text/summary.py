@@ -19,7 +19,7 @@ Line: TypeAlias = tuple[str, str]
 """A row of the summary: a label and its text."""
 
 
-def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
+def describe_policy(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
     """Return the summary of a policy.
 
     The summary omits the expiry, which callers put in their heading, and the keys of people, who each check

@@ -22,7 +22,9 @@ _MAX_CACHED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
     code="findings-missing", mark=Severity.CRITICAL, says="The signed findings are missing or unreadable"
 )
-NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
+REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
+    {"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
+)
 """Warnings that honest reviewers can differ on, because they depend on the computer or the time of review."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
 UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"

@@ -43,7 +43,7 @@ class Finding(JsonObject):
         return self.mark in (Severity.CRITICAL, Severity.WARNING)
 
     @property
-    def is_calm(self) -> bool:
+    def is_informational(self) -> bool:
         """Whether the finding is only informational, so that a screen may hide it to save space."""
         return not self.is_warning and self.mark is not Severity.UNKNOWN
 
@@ -68,7 +68,7 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
     included, omitted = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
-    severity = Severity.FACT if omitted[0].is_calm else omitted[0].mark
+    severity = Severity.FACT if omitted[0].is_informational else omitted[0].mark
     summary = Finding(
         code="more-findings", mark=severity, says=f"{len(omitted):,} more findings were omitted"
     )

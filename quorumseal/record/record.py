@@ -21,7 +21,7 @@ from quorumseal.rules.notes import Report, Unreadable
 from quorumseal.rules.pending_approvers import who_could_veto
 from quorumseal.rules.renewal import is_from_job, is_resumable, who_can_renew
 from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, ValidityResult, standing_of
+from quorumseal.rules.validity import Validity, ValidityResult, validity_of
 
 
 class ReleaseState(StrEnum):
@@ -156,7 +156,7 @@ def make_record(
     attached = AttachmentSet(attachments)
     by_digest = {ceremony.request.digest: ceremony for ceremony in ceremonies}
     validities = {
-        ceremony.request.digest: standing_of(ceremony, state, history, at=at)
+        ceremony.request.digest: validity_of(ceremony, state, history, at=at)
         for ceremony in ceremonies
         if ceremony.is_committed and ceremony.request.action.releases
     }

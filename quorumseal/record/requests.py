@@ -15,9 +15,9 @@ from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.pending_approvers import tally_of, whose_turn
+from quorumseal.rules.pending_approvers import invited_approvers, tally_of
 from quorumseal.rules.state import LogState
-from quorumseal.rules.termination import commits_at, find_end_reason, last_chance
+from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
 
 
 class NamedDigest(Frozen):
@@ -114,7 +114,7 @@ class RequestRecord(Frozen):
         """
         return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
 
-    def as_found(self, shared: SharedFinding) -> SharedFinding:
+    def without_passkey_signers(self, shared: SharedFinding) -> SharedFinding:
         """Remove the people who approved by passkey from a finding's signers, unless no one else signed it.
 
         A phone does not inspect the files. It only signs the findings that other approvers reported.
@@ -156,7 +156,7 @@ def record_requests(
         due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
         end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
         if end_reason is None:
-            tally, turns = tally_of(ceremony, state.blocked), whose_turn(ceremony_state, state)
+            tally, turns = tally_of(ceremony, state.blocked), invited_approvers(ceremony_state, state)
         else:
             tally, turns = count(ceremony, ceremony.policy, void_keys.get(request.digest, frozenset())), {}
         yield RequestRecord(
@@ -178,7 +178,7 @@ def record_requests(
             is_open=end_reason is None,
             asked_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,
-            deadline=min(ceremony_state.deadline, last_chance(ceremony)),
+            deadline=min(ceremony_state.deadline, commit_cutoff(ceremony)),
             commits_at=None if end_reason else commits_at(ceremony_state, state),
             ending=end_reason,
             is_interrupted=ceremony_state.is_interrupted,

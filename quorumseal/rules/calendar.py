@@ -31,7 +31,7 @@ class BusinessDuration(Frozen):
     in_days: bool
 
 
-def read_span(text: str) -> timedelta | BusinessDuration:
+def read_duration(text: str) -> timedelta | BusinessDuration:
     """Parse a duration such as ``90s``, ``10m``, ``72h``, ``3d``, ``3bd``, or ``8bh``."""
     match = _DURATION.fullmatch(text)
     if match is None:
@@ -46,8 +46,8 @@ def read_span(text: str) -> timedelta | BusinessDuration:
     return span
 
 
-def write_span(span: timedelta | BusinessDuration) -> str:
-    """Format a duration as ``read_span`` parses it, using the largest unit that divides it evenly."""
+def write_duration(span: timedelta | BusinessDuration) -> str:
+    """Format a duration as ``read_duration`` parses it, using the largest unit that divides it evenly."""
     if isinstance(span, BusinessDuration):
         return f"{span.count}{'bd' if span.in_days else 'bh'}"
     seconds = int(span.total_seconds())
@@ -55,7 +55,7 @@ def write_span(span: timedelta | BusinessDuration) -> str:
     return f"{seconds // _SECONDS[unit]}{unit}"
 
 
-Span: TypeAlias = Annotated[timedelta | BusinessDuration, text_format(read_span, write_span)]
+Duration: TypeAlias = Annotated[timedelta | BusinessDuration, text_format(read_duration, write_duration)]
 
 
 class BusinessCalendar(JsonObject):
@@ -84,7 +84,7 @@ class BusinessCalendar(JsonObject):
                 raise FormatError(f"expected a date such as 2027-01-01, got {quoted(holiday)}")
 
 
-def add_span(start: datetime, span: Span, calendar: BusinessCalendar, zone: tzinfo) -> datetime:
+def add_duration(start: datetime, span: Duration, calendar: BusinessCalendar, zone: tzinfo) -> datetime:
     """Return the time at which a duration that begins at ``start`` ends.
 
     A duration in business days ends at the close of business. For example, ``1bd`` from Tuesday at 11:00 ends
@@ -97,9 +97,11 @@ def add_span(start: datetime, span: Span, calendar: BusinessCalendar, zone: tzin
         return start + span
     today = start.astimezone(zone).date()
     if span.in_days:
-        _, ends = next(islice(shifts(calendar, zone, today + timedelta(days=1)), span.count - 1, None))
+        _, ends = next(
+            islice(working_periods(calendar, zone, today + timedelta(days=1)), span.count - 1, None)
+        )
         return ends
-    remaining, working_days = timedelta(hours=span.count), shifts(calendar, zone, today)
+    remaining, working_days = timedelta(hours=span.count), working_periods(calendar, zone, today)
     while True:
         starts, ends = next(working_days)
         starts = min(max(starts, start), ends)
@@ -108,7 +110,9 @@ def add_span(start: datetime, span: Span, calendar: BusinessCalendar, zone: tzin
         remaining -= ends - starts
 
 
-def shifts(calendar: BusinessCalendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
+def working_periods(
+    calendar: BusinessCalendar, zone: tzinfo, first: date
+) -> Iterator[tuple[datetime, datetime]]:
     """Yield the start and end of each working day, in UTC, beginning with the date ``first``.
 
     Raises:

@@ -21,7 +21,7 @@ from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 from quorumseal.rules import index_keys
-from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.notes import (
     Extension,
@@ -144,7 +144,7 @@ def release_name(request: Request) -> str:
     return f"{request.product}@{request.version}"
 
 
-def load_case(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
+def load_ceremony(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
     """Rebuild a ceremony from the store, given the digest of its request.
 
     If ``before`` is given, entries at that position or later are ignored.
@@ -158,7 +158,7 @@ def load_case(history: LogHistory, request: str, *, before: int | None = None) -
     return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
 
 
-def resume_case(history: LogHistory, ceremony_state: CeremonyState, position: int) -> CeremonyState:
+def update_ceremony(history: LogHistory, ceremony_state: CeremonyState, position: int) -> CeremonyState:
     """Bring a ceremony that was loaded earlier up to date, by applying its entries from ``position`` on."""
     found = history.find(index_keys.ceremony(ceremony_state.request.digest))
     return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony_state)
@@ -176,7 +176,7 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
         case EntryType.POLICY:
             return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
         case EntryType.NOTE if entry.ceremony is None:
-            cosignature = open_sighting(entry, ceremony_state.ceremony.policy.log)
+            cosignature = open_cosignature(entry, ceremony_state.ceremony.policy.log)
             return replace(
                 ceremony_state, witnessed={**ceremony_state.witnessed, cosignature.witness: cosignature.at}
             )
@@ -192,12 +192,12 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
             return replace(
                 ceremony_state,
                 chain=(*ceremony_state.chain, logged),
-                ending=ending_of(entry),
+                ending=end_reason_of(entry),
                 ended_at=entry.at,
             )
 
 
-def ending_of(entry: Entry) -> EndReason:
+def end_reason_of(entry: Entry) -> EndReason:
     """Return the end reason that a commit or abort entry records.
 
     The reason in an abort entry is reported by the coordinator and is not verified here.
@@ -208,15 +208,15 @@ def ending_of(entry: Entry) -> EndReason:
     return next((abort for abort in aborts if entry.body == {"ending": abort}), EndReason.VOID)
 
 
-def cases_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
+def ceremonies_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
     """Return all ceremonies for one version of a product, oldest first."""
-    return labelled_cases(history, index_keys.requests(product, version))
+    return find_ceremonies(history, index_keys.requests(product, version))
 
 
-def labelled_cases(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
+def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
     """Return the ceremonies of the request or commit entries that have an index key, oldest first."""
     found = history.find(label, newest=newest)
-    return [load_case(history, stored.entry.ceremony or "") for stored in found]
+    return [load_ceremony(history, stored.entry.ceremony or "") for stored in found]
 
 
 def newest_releases(

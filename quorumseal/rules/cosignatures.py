@@ -35,7 +35,7 @@ class VerifiedCosignature(Frozen):
     note: bytes
 
 
-def open_sighting(entry: Entry, log: LogConfig) -> VerifiedCosignature:
+def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
     note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]

@@ -63,7 +63,7 @@ def _agent_keys(owner: str, policy: Policy) -> frozenset[str]:
     return frozenset(key.id for key in (*agents, *witnesses))
 
 
-def standing_votes(votes: Sequence[BlockVote], blocked: Set[str], *, at: datetime) -> tuple[BlockVote, ...]:
+def active_votes(votes: Sequence[BlockVote], blocked: Set[str], *, at: datetime) -> tuple[BlockVote, ...]:
     """Return the votes that still count.
 
     A vote stops counting when it expires, or when the key that signed it is blocked. A signer's vote against
@@ -93,7 +93,7 @@ def add_block(
     require(block.policy == policy.digest, "statement.policy")
     require(bool(block.keys) and block.keys <= keys_of(owner, policy, root), "block.keys", owner=owner)
     require(block.signer == owner or block.signer in policy.persons, "block.not_allowed", owner=owner)
-    votes = standing_votes(votes, blocked, at=at)
+    votes = active_votes(votes, blocked, at=at)
     already_voted = {key_id for vote in votes if vote.key == key.id for key_id in vote.keys}
     require(not block.keys <= already_voted, "block.repeated", owner=owner)
 

@@ -40,7 +40,7 @@ def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
     return replace(tally, seats=tuple(seats))
 
 
-def whose_turn(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
+def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
     """Return the signers who are currently invited to approve, for each role in the quorum.
 
     The policy's approval order can delay a role's invitation, but only for a regular release.
@@ -60,7 +60,7 @@ def whose_turn(ceremony_state: CeremonyState, state: LogState) -> Mapping[str, t
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
 
 
-def who_is_asked(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
+def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
     """Return the signers who should be notified now that a request is waiting for them.
 
     A passkey approval counts only after enough people have approved with their agents (C6), so signers who
@@ -68,7 +68,7 @@ def who_is_asked(ceremony_state: CeremonyState, state: LogState) -> frozenset[st
     an approval order that starts with passkey users would otherwise wait forever.
     """
     policy, rule = ceremony_state.ceremony.policy, ceremony_state.ceremony.rule
-    invited = frozenset(name for names in whose_turn(ceremony_state, state).values() for name in names)
+    invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
     with_agents = invited & {
         signer.name
         for signer in policy.signers

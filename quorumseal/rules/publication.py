@@ -20,8 +20,8 @@ from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, RecentCeremony, Stat
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, load_case
-from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policies import find_first_position, load_policy
 from quorumseal.rules.state import LogState, find_witnessed_status, outcomes_of
@@ -67,7 +67,7 @@ def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
         if len(notes) < adopted.policy.log.threshold:
             continue
         if notes[-1].position >= position:
-            ceremonies.append(load_case(history, commit.ceremony or ""))
+            ceremonies.append(load_ceremony(history, commit.ceremony or ""))
         else:
             # The witnesses of this commit also cosigned all earlier commits under the same policy. Skip to
             # the previous policy, whose commits may have needed different witnesses.
@@ -149,7 +149,7 @@ def _recent_ceremonies(
     remaining_bytes = MAX_RECENT_BYTES
     for stored in history.find(index_keys.revocations(), before=state.size):
         if stored.position > status.position and stored.entry.policy == status.entry.policy:
-            ceremony_state = load_case(history, stored.entry.ceremony or "")
+            ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
             size, until = (
                 sum(len(logged.entry.data) for logged in ceremony_state.chain),
                 ceremony_state.ceremony.until,
@@ -164,7 +164,7 @@ def _build_proofs(
 ) -> tuple[InclusionProof, ...]:
     first = find_first_position(history, log.origin) or 0
     index = logged.position - first
-    cosignatures = (open_sighting(stored.entry, log) for stored in notes)
+    cosignatures = (open_cosignature(stored.entry, log) for stored in notes)
     return tuple(
         InclusionProof(
             index=index,

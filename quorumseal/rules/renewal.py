@@ -22,11 +22,11 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, decision_notes, require_readable
 from quorumseal.rules.outcomes import is_listed
-from quorumseal.rules.pending_approvers import whose_turn
+from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.rules.policy_settings import PolicySettings, require_settings, settings_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.validity import find_void_keys, needs_any_of
@@ -56,10 +56,10 @@ def find_backlog(state: LogState, history: LogHistory, *, at: datetime) -> Backl
     releases = {interruption.release for interruption in state.interrupted}
     for ceremony_state in state.open_ceremonies.values():
         if ceremony_state.release in releases:
-            invited = [name for names in whose_turn(ceremony_state, state).values() for name in names]
+            invited = [name for names in invited_approvers(ceremony_state, state).values() for name in names]
             for name in who_can_renew(
                 ceremony_state,
-                cases_of(history, ceremony_state.request.product, ceremony_state.request.version),
+                ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version),
                 invited,
                 state,
                 history,
@@ -84,8 +84,10 @@ def find_interrupted(
     found = []
     for interruption in state.interrupted:
         if at < interruption.deadline:
-            ceremony_state = load_case(history, interruption.request)
-            ceremonies = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
+            ceremony_state = load_ceremony(history, interruption.request)
+            ceremonies = ceremonies_of(
+                history, ceremony_state.request.product, ceremony_state.request.version
+            )
             if is_latest_attempt(ceremony_state, ceremonies):
                 found.append((ceremony_state, is_resumable(ceremony_state, ceremonies, state, at=at)))
     return found
@@ -185,7 +187,7 @@ def check_renewal(
         return
     original = find_original_approval(
         ceremony_state,
-        cases_of(history, ceremony_state.request.product, ceremony_state.request.version),
+        ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version),
         key,
         state,
         history,
@@ -231,7 +233,7 @@ def _has_invalidated_release(reviewed: CeremonyState, state: LogState, history: 
     revoked = state.policy.revoked_keys
     added = [key for key in revoked if key not in before]
     for commit in reversed(history.find(index_keys.released(product)) if added else ()):
-        release = load_case(history, commit.entry.ceremony or "")
+        release = load_ceremony(history, commit.entry.ceremony or "")
         if is_listed(release, state.inherited) and not find_void_keys(release, added, state, history):
             break  # The newly revoked keys still count for this release, and so for all earlier ones.
         if needs_any_of(release, find_void_keys(release, revoked, state, history)):

@@ -59,7 +59,7 @@ class ValidityResult(Frozen):
     """The IDs of the revoked keys whose signatures do not count for the release."""
 
 
-def standing_of(
+def validity_of(
     ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
 ) -> ValidityResult:
     """Return the validity of a committed regular or break-glass release, following rules V3 to V7."""
@@ -68,7 +68,7 @@ def standing_of(
         state.policy,
         is_listed(ceremony_state, state.inherited),
     )
-    applying = applying_to(
+    applying = applicable_revocations(
         ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
     )
     ends = [outcome.revocation.until for outcome in applying if outcome.revocation]
@@ -119,7 +119,9 @@ def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
     )
 
 
-def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetime) -> tuple[Outcome, ...]:
+def applicable_revocations(
+    request: Request, revocations: Iterable[Outcome], *, at: datetime
+) -> tuple[Outcome, ...]:
     """Return the revocations and active holds that apply to a request (V6).
 
     A revocation applies if it names the request's version or any of its artifacts' hashes, unless the request
@@ -131,13 +133,13 @@ def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetim
         for outcome in revocations
         if outcome.commit not in request.lifts
         and (revocation := outcome.revocation) is not None
-        and revocation.holds_at(at)
+        and revocation.is_active_at(at)
         and revocation.product == request.product
         and (revocation.version == request.version or revocation.artifacts & hashes)
     )
 
 
-def open_whole_release(
+def verify_whole_release(
     bundle: bytes,
     trust: TrustFile,
     *,

@@ -10,7 +10,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
-from quorumseal.rules.calendar import Span, add_span
+from quorumseal.rules.calendar import Duration, add_duration
 from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policy_settings import PolicySettings
 
@@ -18,16 +18,16 @@ _MIN_MARGIN: Final = timedelta(days=7)
 """The minimum time that a request's expiry reserves for each extension, and once more for witnesses."""
 
 
-def end_of(span: Span, start: datetime, settings: PolicySettings | Unreadable) -> datetime:
+def end_of(span: Duration, start: datetime, settings: PolicySettings | Unreadable) -> datetime:
     """Return the time at which a duration ends. Business time is counted in the policy's calendar."""
     if isinstance(span, timedelta):
         return start.astimezone(UTC) + span
     calendar = require_readable(settings).calendar
-    return add_span(start, span, calendar, _load_zone(calendar.zone))
+    return add_duration(start, span, calendar, _load_zone(calendar.zone))
 
 
 def plan_times(
-    span: Span | None, rule: Rule | None, settings: PolicySettings | Unreadable, *, at: datetime
+    span: Duration | None, rule: Rule | None, settings: PolicySettings | Unreadable, *, at: datetime
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry of a new request.
 

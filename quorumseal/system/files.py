@@ -28,7 +28,7 @@ def read_bytes(path: str, max_bytes: int) -> bytes:
         FormatError: If the file is larger than ``max_bytes``.
         UserFacingError: If the file cannot be read or is not a regular file.
     """
-    with open_plain_file(path) as file:
+    with open_regular_file(path) as file:
         size = min(os.fstat(file.fileno()).st_size, max_bytes)  # Allocating max_bytes every time is slow.
         data = file.read(size + 1)
         # Some file systems report too small a size. Stopping there could silently truncate a passphrase.
@@ -40,13 +40,13 @@ def read_bytes(path: str, max_bytes: int) -> bytes:
 
 
 @contextmanager
-def open_plain_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
+def open_regular_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
     """Open a regular file for reading. A named pipe could block forever, and a device may never end."""
     with reading(path):
         descriptor = os.open(path, os.O_RDONLY | _NONBLOCK | _BINARY | (0 if follow_link else _NOFOLLOW))
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             os.close(descriptor)
-            raise not_plain(path)
+            raise not_regular_file_error(path)
         with FileIO(descriptor) as file:
             yield file
 
@@ -61,7 +61,7 @@ def reading(path: str) -> Iterator[None]:
         raise UserFacingError("usage.file", reason, "Check the path and your current directory.") from None
 
 
-def not_plain(path: str) -> UserFacingError:
+def not_regular_file_error(path: str) -> UserFacingError:
     """Return the error for a path that is not a regular file, such as a directory or a pipe."""
     reason = f"{shell_quote(path)} is not a regular file"
     return UserFacingError("usage.file", reason, "Use a regular file instead.")
@@ -119,7 +119,7 @@ def remove_file(path: str) -> None:
 def _writing(path: str) -> Iterator[None]:
     """Refuse to overwrite a special file, and convert an ``OSError`` to a user-facing error."""
     if os.path.exists(path) and not os.path.isfile(path):
-        raise not_plain(path)
+        raise not_regular_file_error(path)
     try:
         yield
     except OSError as error:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An HTTP client for untrusted servers, with limits on destination addresses, size, and total time.
 
-``HttpClient`` sends one request and never follows redirects. ``fetch`` and ``fetch_pieces`` use it to
+``HttpClient`` sends one request and never follows redirects. ``fetch`` and ``fetch_chunks`` use it to
 download a file, and check every redirect.
 
 The client defends against three attacks. A server that sends its response very slowly is disconnected when
@@ -61,7 +61,7 @@ class HttpUrl(Frozen):
         return host if self.port == _PORTS["https" if self.secure else "http"] else f"{host}:{self.port}"
 
 
-def read_http_address(text: str) -> HttpUrl:
+def parse_http_url(text: str) -> HttpUrl:
     """Parse an HTTP or HTTPS URL. Raise ``ValueError`` if it is invalid or has a user name or a fragment."""
     try:
         url = urlsplit(text)
@@ -174,7 +174,7 @@ class HttpClient(Frozen):
                 try:
                     yield head, read_chunks(response)
                 except OSError as error:  # For example, the disk filled up while the caller stored the body.
-                    raise HttpRequestError(failure_text(error)) from None
+                    raise HttpRequestError(describe_network_error(error)) from None
 
     @contextmanager
     def open_socket(
@@ -221,11 +221,11 @@ class HttpClient(Frozen):
                 self.check_address(address)
         for family, address in addresses:
             if (remaining := end - time.monotonic()) <= 0:
-                raise HttpRequestError(failure_text(TimeoutError()))
+                raise HttpRequestError(describe_network_error(TimeoutError()))
             try:
                 return _connect_to(family, address, port, remaining)
             except OSError as error:
-                reason = failure_text(error)
+                reason = describe_network_error(error)
         raise HttpRequestError(reason)
 
     def _check_behind_proxy(self, url: HttpUrl) -> None:
@@ -238,7 +238,7 @@ class HttpClient(Frozen):
             self.check_address(address)
 
 
-def share_time(client: HttpClient) -> Callable[[], HttpClient]:
+def share_deadline(client: HttpClient) -> Callable[[], HttpClient]:
     """Return a factory for copies of ``client`` that all share one deadline, ``client.seconds`` from now."""
     end = time.monotonic() + client.seconds
     return lambda: replace(client, seconds=max(end - time.monotonic(), 0))
@@ -266,24 +266,24 @@ class ResponseChunk(Frozen):
 def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
     """Download a URL into memory, following redirects. Raise ``HttpRequestError`` if the download fails."""
     return b"".join(
-        chunk.data for chunk in fetch_pieces(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
+        chunk.data for chunk in fetch_chunks(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
     )
 
 
-def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
+def fetch_chunks(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
     """Download a URL, following redirects, and yield the body in chunks.
 
     Raises:
         HttpRequestError: If the request fails, the final status is not 200, or a limit is exceeded.
     """
-    next_client = share_time(
+    next_client = share_deadline(
         HttpClient(seconds=limits.seconds, min_bytes_per_second=limits.min_bytes_per_second)
     )
     location = ""
     for _ in range(MAX_REDIRECTS + 1):
         try:
             url = urljoin(url, location).partition("#")[0]
-            address, client = read_http_address(url), next_client()
+            address, client = parse_http_url(url), next_client()
         except ValueError:
             raise HttpRequestError("the URL is not http or https with a host and no user name") from None
         if limits.check is not None:
@@ -388,10 +388,10 @@ def _explaining_failure(end: Callable[[], float]) -> Iterator[None]:
         yield
     except Exception as error:  # A malicious server can make http.client raise almost any exception.
         timed_out = time.monotonic() >= end()  # If so, the watchdog in open_socket caused the error.
-        raise HttpRequestError(failure_text(TimeoutError() if timed_out else error)) from None
+        raise HttpRequestError(describe_network_error(TimeoutError() if timed_out else error)) from None
 
 
-def failure_text(error: Exception) -> str:
+def describe_network_error(error: Exception) -> str:
     """Describe a network error in a clause that can follow a colon, without quoting the server's response."""
     match error:
         case HttpRequestError():

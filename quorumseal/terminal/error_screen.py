@@ -13,7 +13,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.untrusted_text import as_name, shell_quote, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 
 _FACTS_WITH_FILE_NAMES: Final = ("document", "kept", "trust", "path")
 _MAX_LISTED: Final = 5
@@ -42,10 +42,10 @@ def fact_text(name: str, fact: Fact) -> str:
         case datetime():
             return time_text(fact)
         case tuple():
-            listed, more = ", ".join(map(as_name, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
+            listed, more = ", ".join(map(quote_untrusted_name, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
             return f"{listed}, and {more:,} more" if more > 0 else listed
         case str() if name == "name":
-            return as_name(fact)
+            return quote_untrusted_name(fact)
         case _:
             return shell_quote(str(fact)) if name in _FACTS_WITH_FILE_NAMES else visible(str(fact))
 

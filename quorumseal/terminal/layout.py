@@ -41,7 +41,7 @@ class OutputStyle(Frozen):
         return f"\x1b[{color}m{text}\x1b[0m" if self.color and color else text
 
 
-def look_of(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
+def detect_output_style(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
     """Detect a stream's output style. Color is used only on a terminal, and only if ``NO_COLOR`` is unset."""
     on_terminal = stream.isatty()
     dumb = environment.get("TERM", "") == "dumb"

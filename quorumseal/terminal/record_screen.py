@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachments import NOT_FOUND_BY_ALL
+from quorumseal.record.attachments import REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
 from quorumseal.record.record import ReleaseRecord, ReleaseState
 from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord
@@ -23,11 +23,11 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import Viewer as Viewer
-from quorumseal.terminal.summary_line import awaited_text, next_commands, request_line, verdict_words
+from quorumseal.terminal.summary_line import awaited_text, next_commands, request_line, verdict_phrase
 from quorumseal.terminal.summary_line import verdict_line as verdict_line
 from quorumseal.terminal.timeline_screen import draw_timeline
 from quorumseal.terminal.times import duration_text
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 
 MAX_SHOWN_FILES: Final = 8
 _MAX_NAME_COLUMNS: Final = 28
@@ -40,14 +40,14 @@ def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explai
     shown = [request for request in record.requests if request.is_open or request is main]
     for request in shown:
         _draw_exceptions(screen, request)
-    draw_shared_findings(screen, map(main.as_found, record.findings), viewer.name)
+    draw_shared_findings(screen, map(main.without_passkey_signers, record.findings), viewer.name)
     screen.line()
     draw_timeline(screen, record.timeline, whole=explain)
     for request in shown:
         draw_approvals(screen, request, viewer)
     if explain:
         _draw_digests(screen, record)
-    draw_next(screen, record, viewer)
+    draw_next_steps(screen, record, viewer)
 
 
 def draw_review(
@@ -75,7 +75,7 @@ def draw_review(
     if reviewed.ratifies:
         _draw_reports(screen, record)
     # Other signers' findings come first, so that they cannot push the local findings off the screen.
-    draw_shared_findings(screen, map(reviewed.as_found, from_others), viewer.name)
+    draw_shared_findings(screen, map(reviewed.without_passkey_signers, from_others), viewer.name)
     if own:
         screen.line()
         screen.line("Findings on this computer")
@@ -102,7 +102,7 @@ def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, 
             screen.say(*request_line(record, request, viewer), indent=indent)
 
 
-def draw_next(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
+def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
     """Draw the commands that the viewer can run next, if there are any."""
     if commands := next_commands(record, viewer):
         screen.line()
@@ -115,7 +115,7 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
     names = [f"{record.product}@{record.version}" for record in records]
     width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
     for name, record in zip(names, records, strict=True):
-        severity, predicate = verdict_words(record, viewer)
+        severity, predicate = verdict_phrase(record, viewer)
         status = re.sub(r"\b(is|was) ", "", predicate, count=1)  # A table cell is a fragment without a verb.
         warnings = record.verdict.alarms + record.verdict.warnings
         if warnings and severity is Severity.WAITING:
@@ -243,7 +243,7 @@ def _draw_unreported_warnings(
 
     This prevents a malicious approver from hiding a warning by signing an empty list of findings.
     """
-    codes = {finding.code for finding in own if finding.is_warning} - NOT_FOUND_BY_ALL
+    codes = {finding.code for finding in own if finding.is_warning} - REVIEWER_SPECIFIC_WARNINGS
     approvals = (
         approval for role in request.seats for approval in role.signed if approval.who != viewer.name
     )
@@ -257,7 +257,10 @@ def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
     screen.line("Digests")
     screen.facts(
         [
-            *((as_name(digest.name), digest.digest) for digest in (*record.files, *record.evidence)),
+            *(
+                (quote_untrusted_name(digest.name), digest.digest)
+                for digest in (*record.files, *record.evidence)
+            ),
             *((f"{request.kind} by {request.requester}", request.digest) for request in record.requests),
             ("Witnessed by", names_text(record.witnesses)),
         ]

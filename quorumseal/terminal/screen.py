@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TextIO, TypeAlias
 
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.layout import GAP, OutputStyle, align, columns, look_of, wrap
+from quorumseal.terminal.layout import GAP, OutputStyle, align, columns, detect_output_style, wrap
 from quorumseal.terminal.untrusted_text import visible
 
 Progress: TypeAlias = Callable[[int, int], None]
@@ -30,7 +30,7 @@ class Screen:
     """Writes lines of text to one output stream, wrapped to the stream's width."""
 
     def __init__(self, stream: TextIO, style: OutputStyle | None = None) -> None:
-        self._stream, self._style = stream, style or look_of(stream, os.environ)
+        self._stream, self._style = stream, style or detect_output_style(stream, os.environ)
         self._width = self._style.width - len(GAP)
 
     def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
@@ -121,7 +121,7 @@ def megabyte_meter(label: str) -> Progress:
     return _meter(lambda done, _limit: f"{label}: {done / 1e6:,.0f} MB")
 
 
-def endless_meter(label: str) -> Callable[[int | None], None]:
+def open_ended_meter(label: str) -> Callable[[int | None], None]:
     """Return a callback that shows a running count without a total. Pass it None to erase the line."""
     show = _meter(lambda done, _: f"{label}: {done:,}")
     return lambda done: show(0, 0) if done is None else show(done, done + 1)

@@ -49,11 +49,11 @@ _ONCE_WITNESSED: Final = "as soon as a witness cosigns the log"
 
 def verdict_line(record: ReleaseRecord, viewer: Viewer) -> tuple[Severity, str]:
     """Return the severity of a release's status, and a description of the status in complete sentences."""
-    severity, predicate = verdict_words(record, viewer, brief=False)
+    severity, predicate = verdict_phrase(record, viewer, brief=False)
     return severity, f"{record.product} {record.version} {predicate}."
 
 
-def verdict_words(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True) -> tuple[Severity, str]:
+def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True) -> tuple[Severity, str]:
     """Return the severity of a release's status, and a phrase such as ``is revoked`` to follow its name.
 
     A release gets a check mark only if it has no warnings and no exceptions. If ``brief`` is true, the

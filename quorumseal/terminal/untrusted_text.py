@@ -112,7 +112,7 @@ def shell_quote(text: str) -> str:
     return "$'" + "".join(map(_escape_byte, os.fsencode(text))) + "'"
 
 
-def as_name(text: str) -> str:
+def quote_untrusted_name(text: str) -> str:
     """Quote an untrusted name like ``shell_quote``, and also prevent the name from being word-wrapped.
 
     Spaces in a long name are escaped. Otherwise, an attacker could choose a file name that wraps so that

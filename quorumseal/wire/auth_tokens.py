@@ -15,7 +15,7 @@ from quorumseal.errors import BadSignatureError, QuorumsealError, require
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 
-CALL_HEADER: Final = "authorization"
+AUTH_HEADER: Final = "authorization"
 VERSION_HEADER: Final = "quorumseal-version"
 TOKEN_LIFETIME: Final = timedelta(hours=1)
 TOKEN_RENEWAL_INTERVAL: Final = timedelta(seconds=10)
@@ -77,7 +77,7 @@ class AuthToken(Frozen):
         """When the token was created, according to the caller's clock."""
         return datetime.fromtimestamp(self.expires, UTC) - TOKEN_LIFETIME
 
-    def holds_at(self, at: datetime) -> bool:
+    def is_valid_at(self, at: datetime) -> bool:
         """Whether the token is unexpired at the given time, and expires within ``MAX_TOKEN_LIFETIME``."""
         return at.timestamp() < self.expires <= (at + MAX_TOKEN_LIFETIME).timestamp()
 

@@ -13,11 +13,11 @@ import grpc
 from quorumseal.errors import CoordinatorError, QuorumsealError
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.version import VERSION
-from quorumseal.wire.auth_tokens import CALL_HEADER, TOKEN_RENEWAL_INTERVAL, VERSION_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, TOKEN_RENEWAL_INTERVAL, VERSION_HEADER, AuthToken
 from quorumseal.wire.errors import (
     ERROR_TRAILER,
-    PASSING_CODES,
-    STOPPING_CODES,
+    HALTED_CODES,
+    RETRYABLE_CODES,
     read_error,
 )
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
@@ -111,7 +111,7 @@ class ChannelPool:
                 try:
                     answer = self._attempt(self._channels[index], method, request, seconds)
                 except _NoAnswerError as failure:
-                    if failure.cause in STOPPING_CODES:
+                    if failure.cause in HALTED_CODES:
                         raise self.unreachable(failure.cause) from None
                     causes.append(failure.cause)
                 else:
@@ -140,7 +140,7 @@ class ChannelPool:
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
         if (seconds := min(seconds, self.time_budget.seconds_left)) <= 0:
             raise self.unreachable("slow")
-        metadata = ((CALL_HEADER, self._fresh_header()), (VERSION_HEADER, VERSION))
+        metadata = ((AUTH_HEADER, self._fresh_header()), (VERSION_HEADER, VERSION))
         try:
             call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")
             return call(request, seconds, metadata)
@@ -163,7 +163,7 @@ def _read_error(error: grpc.RpcError) -> Exception:
     for name, value in trailers:
         if name == ERROR_TRAILER:
             failure = read_error(value)
-            return _NoAnswerError(failure.code) if failure.code in PASSING_CODES | STOPPING_CODES else failure
+            return _NoAnswerError(failure.code) if failure.code in RETRYABLE_CODES | HALTED_CODES else failure
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")

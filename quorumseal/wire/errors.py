@@ -13,7 +13,7 @@ from google.protobuf.message import DecodeError
 
 from quorumseal.errors import CoordinatorError, Fact, FormatError, QuorumsealError
 from quorumseal.proofs.strict_json.document import MAX_INTEGER
-from quorumseal.proofs.strict_json.values import instant_text, read_instant
+from quorumseal.proofs.strict_json.values import format_timestamp, read_instant
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 ERROR_TRAILER: Final = "quorumseal-refusal-bin"
@@ -22,7 +22,7 @@ MAX_ERROR_BYTES: Final = 4096
 MAX_FACTS: Final = 8
 MAX_TEXTS_PER_FACT: Final = 16
 
-PASSING_CODES: Final = frozenset(
+RETRYABLE_CODES: Final = frozenset(
     {
         "coordinator.busy",
         "coordinator.cannot_write",
@@ -34,7 +34,7 @@ PASSING_CODES: Final = frozenset(
 )
 """The codes of temporary errors. A retry, or another of the coordinator's addresses, may succeed."""
 
-STOPPING_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
+HALTED_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
 """Codes which mean that the coordinator did not process the request, and cannot until someone intervenes."""
 
 _CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
@@ -85,16 +85,16 @@ def read_error(data: bytes) -> CoordinatorError:
         message = wire.Refusal()
     if not _CODE.fullmatch(message.code):
         return CoordinatorError("coordinator.refused")
-    if not may_refuse_with(message.code):
+    if not is_allowed_error_code(message.code):
         return CoordinatorError("coordinator.refused", said=message.code)
     names = [name for name in sorted(message.facts) if _FACT_NAME.fullmatch(name)][:MAX_FACTS]
     facts = {name: fact for name in names if (fact := _read_fact(message.facts[name])) is not None}
     return CoordinatorError(message.code, **facts)
 
 
-def may_refuse_with(code: str) -> bool:
+def is_allowed_error_code(code: str) -> bool:
     """Whether clients accept this error code from a coordinator."""
-    return code in _CODES | PASSING_CODES | STOPPING_CODES or bool(
+    return code in _CODES | RETRYABLE_CODES | HALTED_CODES or bool(
         _FAMILIES.fullmatch(code.partition(".")[0])
     )
 
@@ -106,7 +106,7 @@ def _write_fact(fact: Fact) -> wire.Fact:
         case int():
             return wire.Fact(number=fact) if abs(fact) <= MAX_INTEGER else wire.Fact()
         case datetime():
-            return wire.Fact(instant=instant_text(fact))
+            return wire.Fact(instant=format_timestamp(fact))
     return wire.Fact(texts=wire.Fact.Texts(texts=[*filter(str.isascii, fact)][:MAX_TEXTS_PER_FACT]))
 
 

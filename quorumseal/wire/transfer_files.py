@@ -23,14 +23,14 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.system.files import open_plain_file, write_private_file
+from quorumseal.system.files import open_regular_file, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transport import Hashes, LogPage
 
 FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
 _LAST_LINE: Final = b'{"item":"end"}\n'
 _MAX_LINE_BYTES: Final = 32 << 20
-MAX_FORK_LEAVES: Final = 500_000
+MAX_SPLIT_VIEW_LEAVES: Final = 500_000
 """The most leaf hashes that a split-view proof can contain and still fit on one line."""
 
 
@@ -95,13 +95,13 @@ def write_transfer_file(path: str, items: Iterable[Item]) -> None:
 
 def is_transfer_file(path: str) -> bool:
     """Whether a file starts with the header of a transfer file. The rest of the file is not checked."""
-    with open_plain_file(path) as file:
+    with open_regular_file(path) as file:
         return file.read(len(FIRST_LINE)) == FIRST_LINE
 
 
 def read_transfer_file(path: str) -> Iterator[Item]:
     """Yield a transfer file's unverified items. Raises ``UserFacingError`` if it is damaged or truncated."""
-    with open_plain_file(path) as raw, BufferedReader(raw) as file:
+    with open_regular_file(path) as raw, BufferedReader(raw) as file:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
             reason = f"{shell_quote(path)} is not a transfer file or log export that this version can read"
             next_step = 'Specify a file that was written with --out or with "quorumseal fetch --log".'

@@ -44,7 +44,7 @@ class LogPage(JsonObject, kw_only=True):
     """Whether this is the final page, with no more entries in this log or in a successor log."""
 
 
-def cut_pages(
+def split_into_pages(
     origin: str, entries: Iterable[bytes], checkpoint: bytes, *, is_last: bool
 ) -> Iterator[LogPage]:
     """Split a whole log into pages, with page boundaries that depend only on the entries."""

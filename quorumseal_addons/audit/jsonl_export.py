@@ -19,7 +19,7 @@ from quorumseal.kernel.statements import Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import ending_of
+from quorumseal.rules.ceremony_state import end_reason_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statements import read_statement
 from quorumseal.terminal.screen import Screen
@@ -60,7 +60,7 @@ def write_entries(entries: Iterable[bytes], position: int, history: LogHistory) 
             "type": entry.type,
             "statement": statement_noun(statement) if statement else None,
             "signer": statement.signer if statement else None,
-            "ending": ending_of(entry) if has_ended else None,
+            "ending": end_reason_of(entry) if has_ended else None,
             "action": request.action if request else None,
             "product": request.product if request else None,
             "version": request.version if request else None,

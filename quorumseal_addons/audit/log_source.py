@@ -11,7 +11,7 @@ from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
 from quorumseal.cli.options import AgentOptions
 from quorumseal.consumer.trust_context import read_trust_file
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
-from quorumseal.frozen import Frozen, instant_text
+from quorumseal.frozen import Frozen, format_timestamp
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
@@ -65,7 +65,7 @@ class LogSource(Frozen):
             "--trust": self.trust,
             "--home": self.home,
         }
-        options |= {name: instant_text(at) for name, at in times.items() if at}
+        options |= {name: format_timestamp(at) for name, at in times.items() if at}
         given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
         return " ".join(["quorumseal audit", arguments, *given])
 

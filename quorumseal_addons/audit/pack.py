@@ -22,7 +22,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file,
 from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
 from quorumseal.rules import index_keys
 from quorumseal.rules.publication import bundle_name, make_bundle
-from quorumseal.system.files import open_plain_file, read_bytes, reading
+from quorumseal.system.files import open_regular_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, read_transfer_file, write_transfer_file
@@ -219,5 +219,5 @@ def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:
 
 
 def _hash(path: Path) -> str:
-    with open_plain_file(str(path), follow_link=False) as file:
+    with open_regular_file(str(path), follow_link=False) as file:
         return hashlib.file_digest(file, "sha256").hexdigest()

@@ -16,7 +16,7 @@ from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
-from quorumseal.system.http_client import HttpClient, HttpRequestError, read_http_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.grpc_client import start_for_job
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
@@ -26,7 +26,7 @@ _MAX_TOKEN_BYTES: Final = 7000
 """The token is sent in a gRPC header, and gRPC rejects headers of 8 KiB or more."""
 
 
-def ask_as_job(
+def request_as_job(
     release: tuple[str, str],
     artifacts: tuple[Subject, ...],
     evidence: Mapping[str, bytes],
@@ -83,7 +83,7 @@ def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -
 
 def _fetch_github_token(audience: str) -> str:
     try:
-        url = read_http_address(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
+        url = parse_http_url(f"{os.environ['ACTIONS_ID_TOKEN_REQUEST_URL']}&audience={audience}")
         login = {"Authorization": f"Bearer {os.environ['ACTIONS_ID_TOKEN_REQUEST_TOKEN']}"}
         response = HttpClient(seconds=MAX_FETCH_SECONDS).call(
             "GET", url, login, max_bytes=2 * _MAX_TOKEN_BYTES

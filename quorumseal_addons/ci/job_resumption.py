@@ -20,7 +20,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.notes import attachments_of, require_readable
 from quorumseal.rules.renewal import draft_resumed_request, find_interrupted, first_requested_at
 from quorumseal.rules.state import LogState
@@ -82,7 +82,7 @@ class JobResumer:
         request = draft_resumed_request(ceremony_state, state.policy.digest, at=now)
         with self._host.log() as (_, history):
             requested_at = first_requested_at(
-                ceremony_state, cases_of(history, request.product, request.version)
+                ceremony_state, ceremonies_of(history, request.product, request.version)
             )
         attachments = self._host.attachments(attachments_of(request))
         evidence = {

@@ -24,7 +24,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import check_name, check_version, digest_of
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.ceremony_state import EndReason, cases_of
+from quorumseal.rules.ceremony_state import EndReason, ceremonies_of
 from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes, require_readable
 from quorumseal.rules.state import LogState
 from quorumseal.system.deadlines import plan_times
@@ -120,7 +120,7 @@ class OidcAdmission:
         request, this method raises ``job.used`` if the token belongs to a request that ended unapproved.
         """
         with self._host.log() as (state, history):
-            ceremonies = cases_of(history, params.product, params.version)
+            ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
         for ceremony_state in reversed(ceremonies):
             if ceremony_state.request.signer not in machines:

@@ -26,7 +26,7 @@ from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, re
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import PolicySettings, TrustedCiJob
-from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
 
 MAX_CLOCK_SKEW: Final = timedelta(minutes=2)
 MAX_KEYS_BYTES: Final = 256 << 10
@@ -152,7 +152,7 @@ def fetch_keys(issuer: str) -> IssuerKeys:
 
     def fetch(address: str) -> FieldReader:
         limits = FetchLimits(max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, check=stay_at_issuer)
-        return FieldReader(read_json(b"".join(chunk.data for chunk in fetch_pieces(address, limits))))
+        return FieldReader(read_json(b"".join(chunk.data for chunk in fetch_chunks(address, limits))))
 
     try:
         listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")

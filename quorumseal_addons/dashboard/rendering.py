@@ -13,7 +13,7 @@ from typing import Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
 
-from quorumseal.frozen import Frozen, instant_text
+from quorumseal.frozen import Frozen, format_timestamp
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
@@ -77,7 +77,7 @@ def environment() -> Environment:
     jinja.filters.update(
         counted=count_text,
         day=_day,
-        instant=instant_text,
+        instant=format_timestamp,
         lines=_lines,
         moment=time_text,
         names=names_text,

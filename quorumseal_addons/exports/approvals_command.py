@@ -9,7 +9,7 @@ from typing import Final
 
 from quorumseal.cli.options import CommandOptions
 from quorumseal.consumer.error_messages import explaining
-from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
+from quorumseal.consumer.trust_context import TrustContext, add_adjacent_status, load_trust_context
 from quorumseal.consumer.verification import directory_of
 from quorumseal.consumer.verified_screen import revocations_line
 from quorumseal.errors import ExitCode, UserFacingError, require
@@ -22,7 +22,7 @@ from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
 from quorumseal.rules.policy_settings import is_demo
-from quorumseal.rules.validity import open_whole_release
+from quorumseal.rules.validity import verify_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
@@ -60,8 +60,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     at, directory = datetime.now(UTC), options.to
-    trust_context = gather_knowledge(options.trust, options.status, offline=False)
-    trust_context = add_status_beside(trust_context, directory_of(options.bundle))
+    trust_context = load_trust_context(options.trust, options.status, offline=False)
+    trust_context = add_adjacent_status(trust_context, directory_of(options.bundle))
     ceremony, approvals = _open(options.bundle, trust_context, allow_demo=options.allow_demo, at=at)
     _write(directory, approvals)
     commands = {approval.signer: _commands(approval, directory, ceremony.request) for approval in approvals}
@@ -99,7 +99,7 @@ def _open(
         wanted="a release",
     ):
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
-        commit = open_whole_release(
+        commit = verify_whole_release(
             data, trust_context.trust, status=trust_context.status, at=at, allow_break_glass=True
         )
         ceremony = commit.ceremony

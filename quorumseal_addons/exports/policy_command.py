@@ -10,11 +10,11 @@ from typing import Final, NoReturn
 from quorumseal.addon_api.host import add_host_options, open_host
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.consumer.error_messages import explaining
-from quorumseal.consumer.trust_context import gather_knowledge
+from quorumseal.consumer.trust_context import load_trust_context
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, require
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.status import check_fresh
-from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.proofs.strict_json.values import format_timestamp
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import Screen, print_json
@@ -87,7 +87,7 @@ def run(options: Options) -> int:
         text = write_kyverno_policy(requirement, images) if images else write_cosign_script(requirement)
     replace_file(options.to, text.encode())
     if options.json:
-        renew = instant_text(policy.expires)
+        renew = format_timestamp(policy.expires)
         print_json({"done": True, "file": options.to, "policy": policy.digest, "renew": renew})
     else:
         _print_result(requirement, tool, options.to)
@@ -122,7 +122,7 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
             _usage_error("--trust is required because no agent is installed")
         with open_host(options) as host, host.log() as (state, _):
             return state.root.organisation, state.policy, state.blocked
-    trust_context, at = gather_knowledge(options.trust, options.status, offline=False), datetime.now(UTC)
+    trust_context, at = load_trust_context(options.trust, options.status, offline=False), datetime.now(UTC)
     with explaining(
         organisation=trust_context.trust.organisation, document=options.status or "status", now=at
     ):

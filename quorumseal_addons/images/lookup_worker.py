@@ -61,7 +61,7 @@ def _describe(
     reference: ImageReference, allowlist: Allowlist | None, name: str, before: str | None, seconds: float
 ) -> ImageDescription:
     repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
-    image = inspect_image(repository, reference.wanted)
+    image = inspect_image(repository, reference.tag_or_digest)
     artifacts = requested_image(reference, image, name).subjects
     try:
         for subject in artifacts:

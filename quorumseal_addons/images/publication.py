@@ -72,7 +72,7 @@ class _SignedImage(JsonObject):
 
 def _read_prefix(text: str) -> str:
     try:
-        return read_reference(f"{text}/a").place.removesuffix("a")
+        return read_reference(f"{text}/a").repository_address.removesuffix("a")
     except UserFacingError:
         reason = f"{quoted(text)} under [images] is not a valid registry"
         next_step = "Use the form HOST or HOST/PATH, without https://."
@@ -123,7 +123,9 @@ class RegistryExporter:
         directing where the coordinator uses its registry credentials.
         """
         for image in images_in(ceremony_state.request.artifacts):
-            if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
+            if (reference := find_reference(image)) and f"{reference.repository_address}/".startswith(
+                self._prefixes
+            ):
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
     def _attach_approvals(self, ceremony_state: CeremonyState) -> None:

@@ -29,20 +29,20 @@ class ImageReference(Frozen):
 
     def __str__(self) -> str:
         tag, digest = self.tag and f":{self.tag}", self.digest and f"@{self.digest}"
-        return f"{self.place}{tag}{digest}"
+        return f"{self.repository_address}{tag}{digest}"
 
     @property
-    def place(self) -> str:
+    def repository_address(self) -> str:
         """The registry host and the repository, without a tag or digest."""
         return f"{self.host}/{self.repository}"
 
     @property
     def full_path(self) -> str:
         """The host and repository as a portable path, in which a dash replaces the colon before a port."""
-        return self.place.replace(":", "-")
+        return self.repository_address.replace(":", "-")
 
     @property
-    def wanted(self) -> str:
+    def tag_or_digest(self) -> str:
         """The identifier to request from the registry: the digest, or else the tag, or else ``latest``."""
         return self.digest or self.tag or "latest"
 

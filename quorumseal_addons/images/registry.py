@@ -34,8 +34,8 @@ from quorumseal.system.http_client import (
     HttpRequestError,
     HttpResponse,
     HttpUrl,
-    read_http_address,
-    share_time,
+    parse_http_url,
+    share_deadline,
 )
 from quorumseal_addons.images.credentials import RegistryCredentials, find_credentials
 from quorumseal_addons.images.reference import ImageReference
@@ -113,7 +113,7 @@ class Repository:
         login: Callable[[str], RegistryCredentials | None] = find_credentials,
         seconds: float = MAX_REGISTRY_SECONDS,
     ) -> None:
-        url = f"{IMAGE_SCHEME}{reference.place}"
+        url = f"{IMAGE_SCHEME}{reference.repository_address}"
         if allowlist is not None and not is_allowed(url, allowlist.prefixes):
             reason = f"{reference.host} was not contacted, because your settings do not allow this repository"
             raise allowlist.explain_error(reason, url)
@@ -122,7 +122,7 @@ class Repository:
         self._local = _LOCAL.fullmatch(self.host) is not None
         self._actions = "pull,push" if push else "pull"
         self._login = login
-        self._client = share_time(HttpClient(seconds=seconds))
+        self._client = share_deadline(HttpClient(seconds=seconds))
         self._authorization = ""
 
     def __str__(self) -> str:
@@ -311,7 +311,7 @@ class Repository:
 
     def _address(self, url: str) -> HttpUrl:
         try:
-            address = read_http_address(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
+            address = parse_http_url(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
         except ValueError as reason:
             raise ImageError("image.unreachable", f"{self.host} returned an invalid URL: {reason}") from None
         if not (address.secure or (self._local and _LOCAL.fullmatch(address.authority))):

@@ -9,7 +9,7 @@ from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.consumer.bundle_discovery import check_bundle_name
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext
-from quorumseal.consumer.verification import VerificationResult, VerifyOptions, wanted_text
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions, describe_expected_release
 from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
@@ -28,7 +28,9 @@ MAX_VERIFICATION_SECONDS: Final = 20.0
 _IN_REGISTRY: Final = "the bundle in the registry"
 
 
-def judge_image(address: str, trust_context: TrustContext, options: VerifyOptions) -> VerificationResult:
+def verify_image_reference(
+    address: str, trust_context: TrustContext, options: VerifyOptions
+) -> VerificationResult:
     """Verify that the image reference ``address`` belongs to an approved release.
 
     Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
@@ -36,7 +38,7 @@ def judge_image(address: str, trust_context: TrustContext, options: VerifyOption
     """
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
-    digest = repository.fetch_manifest(reference.wanted).digest
+    digest = repository.fetch_manifest(reference.tag_or_digest).digest
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if options.bundle is not None:
         with explaining(organisation=trust_context.trust.organisation, document=options.bundle):
@@ -72,7 +74,7 @@ def _verify_with_bundle(
         document=options.bundle or "bundle",
         kind="a bundle",
         now=at,
-        wanted=wanted_text(inputs),
+        wanted=describe_expected_release(inputs),
         path="it",
     ):
         release = verify(data, trust_context.trust, inputs, status=trust_context.status, at=at)
@@ -129,7 +131,7 @@ def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bo
     """
     is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
     return (
-        requested.place == approved.place,
+        requested.repository_address == approved.repository_address,
         len(approved.repository) * is_suffix,
         requested.tag == approved.tag,
     )

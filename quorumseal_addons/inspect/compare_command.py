@@ -16,9 +16,9 @@ from quorumseal.frozen import plain
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.layout import look_of
+from quorumseal.terminal.layout import detect_output_style
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.untrusted_text import as_name, shell_quote
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
@@ -72,7 +72,7 @@ def run(options: Options) -> int:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})
     else:
         screen = Screen(sys.stdout)
-        screen.say(*_describe(warnings, as_name(Path(options.new).name)))
+        screen.say(*_describe(warnings, quote_untrusted_name(Path(options.new).name)))
         draw_unsigned_findings(screen, findings)
         screen.command("To list the findings in full:", _command_with(options, "--json"))
         if not images:
@@ -93,11 +93,11 @@ def _show_diff(paths: Sequence[str], options: Options, until: float) -> int:
     change = read_files(
         paths, read_source_files(options.repository) if options.repository else None, until=until
     )
-    form = DiffFormat.asked(as_page=options.html, as_json=options.json)
+    form = DiffFormat.from_options(as_page=options.html, as_json=options.json)
     stream = sys.stderr if options.json else sys.stdout
     if form is DiffFormat.PAGE:
-        Screen(stream).say(*_describe(change.warnings, as_name(Path(paths[-1]).name)))
-    shown = show_diff(render_diff(change, form, look_of(stream, os.environ)), form, stream)
+        Screen(stream).say(*_describe(change.warnings, quote_untrusted_name(Path(paths[-1]).name)))
+    shown = show_diff(render_diff(change, form, detect_output_style(stream, os.environ)), form, stream)
     if options.json:
         print_json(
             {"needs_explanation": bool(change.warnings), "findings": plain(change.findings), "diff": shown}

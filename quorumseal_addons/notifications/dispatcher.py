@@ -16,7 +16,7 @@ from typing import Final
 
 from quorumseal.addon_api.host import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
-from quorumseal.addon_api.release_exporters import touched_since
+from quorumseal.addon_api.release_exporters import releases_affected_since
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.review import sponsors_of
@@ -25,7 +25,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.record import digests_to_read, make_record
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of, labelled_cases
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.proposals import Proposal
@@ -106,7 +106,7 @@ class ChannelDispatcher:
         with self._host.log() as (state, history):
             ceremonies = (
                 *state.open_ceremonies.values(),
-                *labelled_cases(history, index_keys.COMMITS, newest=_INITIAL_COMMITS),
+                *find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS),
             )
         cursor = ChannelCursor(
             since=truncate_to_milliseconds(self._host.now()), position=state.size, watched=()
@@ -123,7 +123,7 @@ class ChannelDispatcher:
                 for digest in named
                 if history.find(index_keys.ceremony(digest), newest=1)
             ]
-            ceremonies += touched_since(cursor.position, state, history)
+            ceremonies += releases_affected_since(cursor.position, state, history)
         self._next_check.pop(_POLICY, None)
         return self._watching(replace(cursor, position=entries[-1].position + 1), ceremonies)
 
@@ -202,7 +202,7 @@ class ChannelDispatcher:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
         now, (product, _, version) = self._host.now(), release.partition("@")
         with self._host.log() as (state, history):
-            ceremonies = cases_of(history, product, version)
+            ceremonies = ceremonies_of(history, product, version)
             record = make_record(
                 ceremonies, state, history, self._host.attachments(digests_to_read(ceremonies)), at=now
             )

@@ -15,7 +15,7 @@ from enum import StrEnum
 from typing import Final
 
 from quorumseal.frozen import Frozen, Hidden
-from quorumseal.system.http_client import HttpClient, HttpRequestError, failure_text, tls_context
+from quorumseal.system.http_client import HttpClient, HttpRequestError, describe_network_error, tls_context
 from quorumseal_addons.notifications.notification import DeliveryError, Message
 
 ADDRESS: Final = re.compile(
@@ -74,7 +74,9 @@ class EmailChannel(Frozen):
         except smtplib.SMTPException as error:  # Omit the error's message, which can quote the server.
             raise DeliveryError(f"cannot send email ({type(error).__name__})", is_down=True) from None
         except (OSError, HttpRequestError, ValueError) as error:  # Invalid base64 causes the ValueError.
-            raise DeliveryError(f"cannot send email ({failure_text(error)})", is_down=True) from None
+            raise DeliveryError(
+                f"cannot send email ({describe_network_error(error)})", is_down=True
+            ) from None
 
     def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:
         if self.security is SmtpSecurity.TLS:

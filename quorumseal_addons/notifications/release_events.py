@@ -16,7 +16,7 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
@@ -126,7 +126,7 @@ class ReleaseEvents:
         if self._record.verdict.condition in _LOST_WITH_KEY_OR_LOG:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
-            validity = standing_of(self._ceremony, self._state, self._history, at=self._record.as_of)
+            validity = validity_of(self._ceremony, self._state, self._history, at=self._record.as_of)
             commits = {outcome.commit for outcome in validity.revocations}
             logged = self._history.find(index_keys.revocations(self._record.product))
             times += [stored.entry.at for stored in logged if stored.entry.digest in commits]

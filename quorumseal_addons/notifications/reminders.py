@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import Final
 from zoneinfo import ZoneInfo
 
-from quorumseal.rules.calendar import BusinessCalendar, shifts
+from quorumseal.rules.calendar import BusinessCalendar, working_periods
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.state import LogState
 
@@ -28,7 +28,9 @@ def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime
         return at
     zone = ZoneInfo(calendar.zone)
     return next(
-        max(starts, at) for starts, ends in shifts(calendar, zone, at.astimezone(zone).date()) if at < ends
+        max(starts, at)
+        for starts, ends in working_periods(calendar, zone, at.astimezone(zone).date())
+        if at < ends
     )
 
 
@@ -54,7 +56,7 @@ def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> da
 
 def _last_call(start: datetime, end: datetime, calendar: BusinessCalendar) -> datetime:
     zone, call = ZoneInfo(calendar.zone), start
-    for starts, ends in shifts(calendar, zone, start.astimezone(zone).date()):
+    for starts, ends in working_periods(calendar, zone, start.astimezone(zone).date()):
         if starts + MIN_REMINDER_GAP > end:
             break
         call = max(starts, min(ends, end) - LAST_CALL)

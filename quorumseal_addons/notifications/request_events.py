@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import Reminder
-from quorumseal.rules.pending_approvers import find_passkey_link, who_is_asked
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, missing_text, request_line
@@ -47,7 +47,7 @@ class RequestEvents:
             if request.action is Action.BREAK_GLASS:
                 yield from self._draw_veto_window(request.commits_at)
         elif request.is_open:
-            invited = sorted(who_is_asked(self._ceremony, self._state))
+            invited = sorted(approvers_to_notify(self._ceremony, self._state))
             yield from filter(self._is_worth_sending, map(self._invite, invited))
             if request.action is Action.BREAK_GLASS:
                 yield self._break_glass_alert(

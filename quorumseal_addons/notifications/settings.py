@@ -12,7 +12,7 @@ from quorumseal.errors import FormatError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.system.files import read_bytes
-from quorumseal.system.http_client import HttpClient, HttpUrl, read_http_address, tls_context
+from quorumseal.system.http_client import HttpClient, HttpUrl, parse_http_url, tls_context
 from quorumseal_addons.notifications.email_channel import ADDRESS, EmailChannel, SmtpSecurity
 from quorumseal_addons.notifications.notification import MAX_DELIVERY_SECONDS, Channel
 from quorumseal_addons.notifications.webhooks import SlackChannel, WebhookChannel, find_secrets
@@ -114,7 +114,7 @@ def _read_mailbox(fields: FieldReader, name: str) -> str:
 def _read_address(text: str, where: str) -> HttpUrl:
     """Parse a URL. The error never quotes the URL, because a Slack webhook URL is a secret."""
     try:
-        return read_http_address(text)
+        return parse_http_url(text)
     except ValueError:
         raise FormatError(f"{where} must be an http or https URL without a user name") from None
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.proofs.strict_json.values import instant_text, truncate_to_milliseconds
+from quorumseal.proofs.strict_json.values import format_timestamp, truncate_to_milliseconds
 from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl
 from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.notifications.notification import DeliveryError, Message
@@ -112,7 +112,7 @@ def _write_event(message: Message) -> bytes:
         "source": f"urn:quorumseal:{message.organisation}",
         "type": f"dev.quorumseal.{notification.kind}.v1",
         "subject": message.release or "policy",
-        "time": instant_text(truncate_to_milliseconds(notification.at)),
+        "time": format_timestamp(truncate_to_milliseconds(notification.at)),
         "datacontenttype": "application/json",
         "data": {name: value for name, value in data.items() if value},
     }

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.release_exporters import publish_beside
+from quorumseal.addon_api.release_exporters import publish_sidecars
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
 from quorumseal.rules.ceremony_state import CeremonyState
@@ -29,9 +29,9 @@ from quorumseal_addons.release_key.signing_conditions import (
 )
 from quorumseal_addons.release_key.signing_protocol import (
     SignRequest,
-    ask,
     invalid_response_error,
     read_command,
+    request_signatures,
 )
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
@@ -45,7 +45,7 @@ After this period, the release is only logged and skipped, because a new key enc
 def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
     """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
     make = partial(make_files, host, key_manager=key_manager)
-    publish_beside(host, DIRECTORY, make, stop, edition=edition_of)
+    publish_sidecars(host, DIRECTORY, make, stop, edition=edition_of)
 
 
 def edition_of(state: LogState, ceremony_state: CeremonyState) -> str:
@@ -97,7 +97,7 @@ def _sign(
     command = read_command(host.settings_file, ceremony_state.request.product)
     _require_fresh_status(host)
     published = host.published(ceremony_state.request.digest)
-    response = ask(command, SignRequest(bundle=published.bundle, status=published.status))
+    response = request_signatures(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, response.signatures, strict=False))
 
 

@@ -9,7 +9,7 @@ import threading
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_api.delivery_state import AGENDA
+from quorumseal.addon_api.delivery_state import CURSOR_KEY
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError
 from quorumseal_addons.release_key import DIRECTORY
@@ -38,5 +38,5 @@ def _has_work(host: SubscriberHost) -> bool:
     with suppress(QuorumsealError):  # The organization does not exist yet, or the database is unavailable.
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
-        return has_key or host.get_value(DIRECTORY, AGENDA) is not None
+        return has_key or host.get_value(DIRECTORY, CURSOR_KEY) is not None
     return False

@@ -18,10 +18,15 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
 from quorumseal_addons.release_key.policy_updates import sign_receipt
-from quorumseal_addons.release_key.signing_host import KEY_NAME, POLICY_NOT_RECEIVED, adopt_policy, answer
+from quorumseal_addons.release_key.signing_host import (
+    KEY_NAME,
+    POLICY_NOT_RECEIVED,
+    adopt_policy,
+    handle_sign_request,
+)
 from quorumseal_addons.release_key.signing_protocol import PolicyUpdate, PolicyUpdateAnswer, SignRequest
 
 ABOUT: Final = """\
@@ -119,7 +124,7 @@ def _answer_coordinator(directory: Path, unlock: Callable[[], PrivateKey]) -> Do
         next_step = "Add this command under [release_key] in coordinator.toml."
         raise UserFacingError("usage.question", reason, next_step)
     with _explaining("If the release is valid, compare the clocks of both computers, and audit the log."):
-        return answer(message, directory, key, at=datetime.now(UTC))
+        return handle_sign_request(message, directory, key, at=datetime.now(UTC))
 
 
 @contextmanager
@@ -148,7 +153,10 @@ def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
     screen.say(Severity.FACT, f"Verified {request.product} {request.version}, and ran the signing script.")
     before = {subject.name: "changed" for subject in request.artifacts}
     screen.facts(
-        ("unchanged" if subject in approved else before.get(subject.name, "new"), as_name(subject.name))
+        (
+            "unchanged" if subject in approved else before.get(subject.name, "new"),
+            quote_untrusted_name(subject.name),
+        )
         for subject in shipped
     )
     screen.facts(("image", image.pinned) for image in images_in(request.artifacts))

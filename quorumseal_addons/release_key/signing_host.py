@@ -27,8 +27,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust import TrustFile
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.rules.validity import open_whole_release
-from quorumseal.system.files import open_plain_file, read_bytes, replace_file
+from quorumseal.rules.validity import verify_whole_release
+from quorumseal.system.files import open_regular_file, read_bytes, replace_file
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
 from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
@@ -48,7 +48,7 @@ class SigningHostState(Document):
     revocations: tuple[Outcome, ...] = ()
 
 
-def begin_memory(directory: Path, trust: TrustFile) -> None:
+def create_host_state(directory: Path, trust: TrustFile) -> None:
     """Create the signing host's state file and lock file in ``directory``, pinning the given trust file."""
     replace_file(str(directory / _LOCK_NAME), b"")
     replace_file(str(directory / STATE_FILE_NAME), write_file(SigningHostState(trust=trust)))
@@ -70,7 +70,9 @@ def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
     return policy
 
 
-def answer(sign_request: SignRequest, directory: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
+def handle_sign_request(
+    sign_request: SignRequest, directory: Path, key: PrivateKey, *, at: datetime
+) -> SignResponse:
     """Verify the coordinator's signing request and sign the release, first adopting the request's policy."""
     signed = read_file(sign_request.status, StatusFile).signed
     adopt_policy(signed, directory)
@@ -90,7 +92,7 @@ def open_sign_request(sign_request: SignRequest, directory: Path, key: PublicKey
     strict = replace(
         trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
     )
-    commit = open_whole_release(sign_request.bundle, strict, status=status, at=at)
+    commit = verify_whole_release(sign_request.bundle, strict, status=status, at=at)
     require(commit.entry.digest in status.commits, "release.unlisted")
     check_may_sign(key, commit.ceremony, status.policy)
     return commit.ceremony.request
@@ -119,6 +121,6 @@ def _save_if_changed(saved: SigningHostState, updated: SigningHostState, directo
 @contextmanager
 def _state_lock(directory: Path) -> Iterator[None]:
     """Lock the state file, so that concurrent requests cannot overwrite each other's updates."""
-    with open_plain_file(str(directory / _LOCK_NAME)) as lock:
+    with open_regular_file(str(directory / _LOCK_NAME)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield

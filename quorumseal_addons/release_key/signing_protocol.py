@@ -89,7 +89,7 @@ def read_command(settings_file: Path, product: str) -> Sequence[str]:
     raise UserFacingError("usage.settings", reason, next_step)
 
 
-def ask(command: Sequence[str], request: SignRequest) -> SignResponse:
+def request_signatures(command: Sequence[str], request: SignRequest) -> SignResponse:
     """Send a signing request to a signing host, and return the host's unverified response."""
     return _exchange(command, request, SignResponse)
 

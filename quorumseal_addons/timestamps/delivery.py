@@ -12,19 +12,19 @@ from typing import Final, Self
 from cryptography.x509 import Certificate
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.release_exporters import publish_beside
+from quorumseal.addon_api.release_exporters import publish_sidecars
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, read_http_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, parse_http_url
 from quorumseal_addons.timestamps.rfc3161 import (
     ADD_ON,
     MAX_RESPONSE_BYTES,
     RESPONSE_FILE,
     load_root,
-    open_answer,
+    open_timestamp_response,
     write_request,
 )
 
@@ -46,7 +46,7 @@ class TimestampAuthority(Frozen):
         """Read the ``[timestamps]`` settings. The path of the certificate is relative to ``directory``."""
         fields.require_known("url", "root")
         try:
-            url = read_http_address(fields.text("url"))
+            url = parse_http_url(fields.text("url"))
         except ValueError:
             raise fields.invalid_field("url", "an http or https URL") from None
         return cls(address=url, root=load_root(str(directory / fields.text("root"))))
@@ -61,7 +61,7 @@ class TimestampAuthority(Frozen):
             raise self._unreachable_error(str(error)) from None
         if response.status != 200:
             raise self._unreachable_error(f"HTTP status {response.status}")
-        return open_answer(response.body, message, self.root, nonce=nonce).answer
+        return open_timestamp_response(response.body, message, self.root, nonce=nonce).answer
 
     def _unreachable_error(self, cause: str) -> UserFacingError:
         reason = f"Cannot get a timestamp from {self.address.host} ({cause})"
@@ -71,7 +71,7 @@ class TimestampAuthority(Frozen):
 
 def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
     """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
-    publish_beside(host, ADD_ON, lambda ceremony_state: make_files(host, authority, ceremony_state), stop)
+    publish_sidecars(host, ADD_ON, lambda ceremony_state: make_files(host, authority, ceremony_state), stop)
 
 
 def make_files(

@@ -81,7 +81,7 @@ def write_request(message: bytes, nonce: int) -> bytes:
     )
 
 
-def open_answer(
+def open_timestamp_response(
     response_der: bytes, message: bytes, root: x509.Certificate, *, nonce: int | None = None
 ) -> Timestamp:
     """Verify a ``TimeStampResp``, and return its timestamp.

@@ -28,4 +28,4 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
         next_step = "Download that directory next to the bundle. Break-glass releases have no timestamp."
         raise UserFacingError("timestamp.missing", reason, next_step)
     response = read_bytes(str(path), rfc3161.MAX_RESPONSE_BYTES)
-    return rfc3161.open_answer(response, verified.release.commit.entry.data, root).latest
+    return rfc3161.open_timestamp_response(response, verified.release.commit.entry.data, root).latest

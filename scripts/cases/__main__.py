@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.policy import Action
 from scripts.cases import (
     artifacts,
@@ -76,7 +76,7 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
         }
     return {
         "words": ["verify", *scene.words],
-        "at": scene.time or instant_text(scene.now),
+        "at": scene.time or format_timestamp(scene.now),
         "exit": EXIT_CODES.get(code, REFUSED),
         "answer": answer,
     }
@@ -84,7 +84,7 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
 
 def _log(code: str, scene: Scene) -> dict[str, object]:
     """A refused log has its fault in the last entry."""
-    given = {"root": scene.pinned, "at": instant_text(scene.now)}
+    given = {"root": scene.pinned, "at": format_timestamp(scene.now)}
     if code == ACCEPTED:
         return {**given, "accepted": {"head": scene.head, "checkpoint": scene.log.checkpoint.text}}
     return {**given, "refused": {"index": len(scene.earlier) + len(scene.log.entries) - 1, "code": code}}

@@ -4,7 +4,7 @@
 from datetime import timedelta
 from typing import Any, Final
 
-from quorumseal.frozen import instant_text, replace
+from quorumseal.frozen import format_timestamp, replace
 from quorumseal.kernel.documents import NOTHING
 from quorumseal.proofs.signatures.dsse import Envelope
 from scripts.cases.edits import Edit, alter, drop, flip_last_bit, put, swap
@@ -59,7 +59,7 @@ def _broken(envelope: Envelope) -> Envelope:
 
 
 def _dated(late: timedelta) -> Edit:
-    return put("predicate.signed_at", instant_text(START + late))
+    return put("predicate.signed_at", format_timestamp(START + late))
 
 
 CASES: Final[Table] = {

@@ -3,7 +3,7 @@
 
 from typing import Final
 
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from scripts.cases.edits import Edit, alter, drop, put
 from scripts.cases.organization import ELSEWHERE, SMALLEST, rewritten
 from scripts.cases.scene import (
@@ -86,7 +86,7 @@ CASES: Final[Table] = {
         "A root has notes": _root("notes", {"anything": [None, 1]}),
         "A policy's notes bind no verifier": _policy("notes", {"max_open_requests": 0}),
         "A request's deadline binds no verifier": _request(
-            put("predicate.notes", {"deadline": instant_text(START - DAY)})
+            put("predicate.notes", {"deadline": format_timestamp(START - DAY)})
         ),
         "A commit's body is not read": SMALL.ask().approve("alice").commit(body={"anything": True}),
         "A signer has 8 keys": _policy("signers.0.keys", _keys(8)),
@@ -128,7 +128,7 @@ CASES: Final[Table] = {
         "An entry has an unknown type": _bundle(put("entries.-1.type", "conclusion")),
         "A statement's entry has no body": SMALL.ask().approve("alice").write("statement").commit(),
         "An in-toto statement has an unknown field": _request(put("more", 1)),
-        "A root has an unknown field": _root("expires", instant_text(START + DAY)),
+        "A root has an unknown field": _root("expires", format_timestamp(START + DAY)),
         "A root's previous is null": _root("previous", None),
         "A root has no quorum": _root("quorum", []),
         "A root's threshold is 0": _root("quorum.0.threshold", 0),

@@ -4,7 +4,7 @@
 from datetime import timedelta
 from typing import Final
 
-from quorumseal.frozen import instant_text, replace
+from quorumseal.frozen import format_timestamp, replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome
 from quorumseal.proofs.signatures.encodings import encode_base64
 from scripts.cases.edits import alter, drop, put, unchanged
@@ -45,7 +45,7 @@ def _required(scene: Scene) -> Scene:
 
 def _signed_after(scene: Scene, time: timedelta) -> Scene:
     """The log's key signs the same status again, with this date."""
-    return scene.sign_status(put("predicate.signed_at", instant_text(START + time)))
+    return scene.sign_status(put("predicate.signed_at", format_timestamp(START + time)))
 
 
 def _keeping(scene: Scene, other: Scene) -> Scene:

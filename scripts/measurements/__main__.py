@@ -21,7 +21,7 @@ from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.proofs.strict_json.values import format_timestamp
 from scripts.measurements.costs import beside, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
 from tests.harness.documents import ARTIFACT, GOOD, HOUR, START
@@ -30,7 +30,7 @@ from tests.harness.keys import secret
 
 _PROJECT: Final = Path(__file__).parents[2]
 _BUNDLE: Final = "release.quorumseal.json"
-_VERIFY: Final = ("verify", ARTIFACT, "--trust", "trust.json", "--at", instant_text(START + HOUR))
+_VERIFY: Final = ("verify", ARTIFACT, "--trust", "trust.json", "--at", format_timestamp(START + HOUR))
 _VERIFIERS: Final = {
     "Python": (str(Path(sys.executable).with_name("quorumseal")), *_VERIFY),
     "Go": ("./verifier", *_VERIFY),

@@ -18,7 +18,7 @@ from urllib.request import ProxyHandler, build_opener
 import grpc
 
 from coordinator.process.limits import raise_open_files
-from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.invitations import SERVER_NAME
 from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
@@ -106,7 +106,7 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
         token = AuthToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
         asked = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait).SerializeToString()
         call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/ReadLog")
-        return wire.ReadLogResponse.FromString(await call(asked, metadata=((CALL_HEADER, str(token)),)))
+        return wire.ReadLogResponse.FromString(await call(asked, metadata=((AUTH_HEADER, str(token)),)))
 
     async def listen(number: int) -> None:
         async with grpc.aio.secure_channel(log.team.address, credentials, _OWN_CONNECTION) as channel:

@@ -33,7 +33,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Approval
-from quorumseal.keys.sources import open_plain_key
+from quorumseal.keys.sources import open_unencrypted_key
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
@@ -93,7 +93,7 @@ class Deployment:
     def connect(self) -> GrpcTransport:
         """Connect as the online witness, so that no call speaks for a witness that should be offline."""
         home = self.home(_ONLINE_WITNESS)
-        certificate, key = (home / "coordinator.pem").read_bytes(), open_plain_key(home / "agent.key")
+        certificate, key = (home / "coordinator.pem").read_bytes(), open_unencrypted_key(home / "agent.key")
         return connect(self._address, certificate, "acme", key)
 
     def serves(self, machine: str) -> bool:
@@ -109,7 +109,7 @@ class Load:
         self.both_served = False
         self._acknowledged_at: list[float] = []
         self._deployment, self._versions, self._stopping = deployment, count(1), Event()
-        self._keys = {name: open_plain_key(deployment.home(name) / "signing.key") for name in THREE}
+        self._keys = {name: open_unencrypted_key(deployment.home(name) / "signing.key") for name in THREE}
         self._threads: list[Future[None]] = []
 
     @contextmanager
@@ -242,7 +242,7 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
         log = [entry for page in agent.replica.pages() for entry in page.entries]
     with Agent(AgentHome(deployment.home(_ONLINE_WITNESS))) as witness:
         witness.sync()
-        expect("the online witness has seen no fork", not witness.replica.forks())
+        expect("the online witness has seen no fork", not witness.replica.split_view_proofs())
     expect(
         f"each of {len(load.acknowledged):,} acknowledged statements is in the log exactly once",
         bool(load.acknowledged) and not count_lost_or_doubled(load.acknowledged, log),

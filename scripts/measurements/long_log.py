@@ -16,7 +16,7 @@ from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Approval
-from quorumseal.keys.sources import open_plain_key
+from quorumseal.keys.sources import open_unencrypted_key
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
@@ -51,8 +51,8 @@ class LongLog:
         self._settings = read_settings(directory)
         self.certificate = self._settings.tls_certificate.read_bytes()
         self._log_key = self._settings.open_log_key(self._settings.log_key[0])
-        self._keys = {name: open_plain_key(self.home(name) / "signing.key") for name in THREE}
-        self.agent_keys = {name: open_plain_key(self.home(name) / "agent.key") for name in THREE}
+        self._keys = {name: open_unencrypted_key(self.home(name) / "signing.key") for name in THREE}
+        self.agent_keys = {name: open_unencrypted_key(self.home(name) / "agent.key") for name in THREE}
         self._grow(releases)
 
     def home(self, name: str) -> Path:
@@ -74,7 +74,7 @@ class LongLog:
             writer.start()
             stack.callback(writer.close)
             writer.clock.record_agreement()
-            self.policy = writer.run(lambda batch: _state_of(batch.step)).result().policy
+            self.policy = writer.run(lambda batch: _state_of(batch.state_machine)).result().policy
             newest = writer.run(lambda batch: newest_releases(batch.transaction, 1)).result()
             self.releases = int(newest[0][-1].partition(".")[0]) if newest else 0
             while self.releases < releases:
@@ -82,7 +82,7 @@ class LongLog:
                 print(f"{self.releases:,} of {releases:,} releases written", end="\r", file=sys.stderr)
 
     def _write(self, count: int, batch: Batch) -> None:
-        state_machine, witness = batch.step, self.agent_keys["carol"]
+        state_machine, witness = batch.state_machine, self.agent_keys["carol"]
         for _ in range(count):
             for envelope, attachments in self._sign_next(state_machine.at):
                 state_machine.submit(envelope)

@@ -9,7 +9,7 @@ from quorumseal.errors import ExitCode
 from quorumseal.frozen import plain
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.record_screen import draw_next, draw_review
+from quorumseal.terminal.record_screen import draw_next_steps, draw_review
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import add_agent_options
@@ -96,7 +96,7 @@ def run(options: Options) -> int:
             ceremony_state.ending is not None
             or context.name not in record.request(ceremony_state.request.digest).awaits
         ):
-            draw_next(screen, record, context.viewer)
+            draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()
         if evidence and options.evidence_to is None:

@@ -13,14 +13,14 @@ from quorumseal.governance.proposal_checks import check_expiry
 from quorumseal.governance.review import review_change
 from quorumseal.policy_text.changes import changes_to_json
 from quorumseal.policy_text.notices import notice_texts
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
-from signer_agent.organization.proposals import read_memory
+from signer_agent.organization.proposals import read_policy_context
 from signer_agent.organization.screens import draw_marked, draw_review, open_screen
 from signer_agent.signing.statements import now
 
@@ -54,7 +54,7 @@ def run(options: Options) -> int:
 
 
 def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: bool) -> None:
-    context = read_memory(agent)
+    context = read_policy_context(agent)
     review = review_change(draft_checked(agent, config, PolicyEditOptions(), context), context, at=now())
     if as_json:
         differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
@@ -70,7 +70,7 @@ def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> No
     root, policy = preview_first_policy(config, at=now())
     check_expiry(policy, now())
     lines, warnings = (
-        describe(root, policy, with_keys=False),
+        describe_policy(root, policy, with_keys=False),
         notice_texts(find_warnings(root, policy, at=now())),
     )
     if as_json:

@@ -11,7 +11,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_config import PolicyConfig, plan_of
+from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
 from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
@@ -108,7 +108,7 @@ def run(options: Options) -> int:
     with open_agent(options) as agent:
         state = agent.sync_if_possible()
         proposals.check_may_propose(agent)
-        config = plan_of(state.root, state.policy)
+        config = policy_config_of(state.root, state.policy)
         edited = (
             _edit(agent, config)
             if options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
@@ -142,7 +142,7 @@ def draft_checked(
         reason = f"The policy file is for {config.organisation}, but you are a member of {joined}"
         command = agent.home.command("policy show --toml")
         raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
-    enrollments = proposals.open_enrollments(agent.link.get_pending(), context.state)
+    enrollments = proposals.open_enrollments(agent.transport.get_pending(), context.state)
     proposal = draft_change(config, edit_options, enrollments, context, at=now())
     check_change(proposal, context, at=now())
     return proposal
@@ -159,7 +159,7 @@ def propose_for_add_on(
 def _propose(
     agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> None:
-    context = proposals.read_memory(agent)
+    context = proposals.read_policy_context(agent)
     state, proposal = context.state, draft_checked(agent, config, edit_options, context)
     if not edit_options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy

@@ -91,7 +91,7 @@ def enroll(agent: Agent, invitation: Invitation) -> None:
     )
     envelope = sign_enrollment(enrollment, [*signing, agent.agent_key, invitation.key])
     if agent.is_air_gapped:
-        agent.link.enroll(envelope)
+        agent.transport.enroll(envelope)
         return
     with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as transport:
         transport.enroll(envelope)

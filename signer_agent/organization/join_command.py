@@ -29,7 +29,7 @@ from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
 from signer_agent.organization.join_confirmation import JoinConfirmation
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
-from signer_agent.organization.proposals import name_of, read_memory
+from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
 from signer_agent.organization.verification_codes import check_any_code, check_code_of_policy
@@ -79,7 +79,7 @@ def run(options: Options) -> int:
     is_first_time = home.read_trust() is None
     with open_agent(options, waits_seconds=0 if options.no_wait else inf) as agent:
         if chosen and chosen.made:
-            agent.keep_open(chosen.source, chosen.made)
+            agent.cache_unlocked_key(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
             enroll(agent, invitation)
         if is_first_time:
@@ -113,14 +113,14 @@ def _has_signed_new_log(agent: Agent, options: Options) -> bool:
     An existing member receives another invitation when the operator has to start a new log.
     """
     state = agent.sync_if_possible()
-    proposed = open_proposals(agent.link.get_pending(), agent)
+    proposed = open_proposals(agent.transport.get_pending(), agent)
     new_logs = [proposal for proposal in proposed if proposal.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(signer.name != agent.settings.name for signer in state.root.signers):
         return False
     if options.code is not None:
         check_code_of_policy(options.code, new_logs[0].policy)
     if options.yes:  # A code is no substitute for a name, because the operator's invitation can contain one.
-        check_may_sign_unnamed(agent, new_logs[0], read_memory(agent))
+        check_may_sign_unnamed(agent, new_logs[0], read_policy_context(agent))
     return sign_pending_proposal(
         agent, name_of(new_logs[0]), PolicyEditOptions(), yes=options.yes, as_json=options.json
     )

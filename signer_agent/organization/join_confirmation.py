@@ -15,7 +15,7 @@ from typing import Final
 from quorumseal.cli.prompts import confirm, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.proposal_checks import check_founding
+from quorumseal.governance.proposal_checks import check_first_policy
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import TrustFile
@@ -89,7 +89,7 @@ class JoinConfirmation:
     def _advance_setup(self) -> LogState | None:
         """Sign the first policy if it is ready. Return the state of the log once everyone has signed."""
         agent = self._agent
-        pending = agent.link.get_pending()
+        pending = agent.transport.get_pending()
         if not pending.proposals:
             self._wait_for(tuple(visible(name, limit=64) for name in pending.invited), "join")
             return None
@@ -115,14 +115,14 @@ class JoinConfirmation:
             reason = "The coordinator now proposes a different first policy from the one that you were shown"
             next_step = f"Ask the operator why. To review the new policy, run: {agent.home.command('join')}"
             raise UserFacingError("join.changed", reason, next_step)
-        root = check_founding(proposal, settings.organisation, settings.name, own_keys(agent), at=now())
+        root = check_first_policy(proposal, settings.organisation, settings.name, own_keys(agent), at=now())
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_first_policy(root, policy, signs=signs)
         self._shown = policy.digest
         if signs:
             proposal = sign_proposal(proposal, agent.open_signing_key(), None)
-            agent.link.put_proposal(proposal)
+            agent.transport.put_proposal(proposal)
         return proposal
 
     def _confirm_first_policy(self, root: Root, policy: Policy, *, signs: bool) -> None:

@@ -42,7 +42,7 @@ from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_review, open_screen
-from signer_agent.releases.bundle_download import bring_status
+from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.signing import release_keys
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -72,7 +72,7 @@ def add_key_change_options(parser: ArgumentParser) -> None:
     )
 
 
-def read_memory(agent: Agent) -> PolicyContext:
+def read_policy_context(agent: Agent) -> PolicyContext:
     """Load the policy history from the agent's replica, after synchronizing the replica if possible.
 
     This must also work if the coordinator's log is lost or rolled back, since a new log needs a proposal.
@@ -158,13 +158,13 @@ def show_and_sign(
     confirm(yes=yes)
     for source in sources:
         proposal = sign_proposal(proposal, unlock_key(source, agent.settings.passphrase_file), state)
-    agent.link.put_proposal(proposal)
+    agent.transport.put_proposal(proposal)
     report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
 
 def _find_competing(agent: Agent, proposal: Proposal) -> dict[str, tuple[str, ...]]:
     """Return the names of the other partly signed proposals, with the administrators who signed each."""
-    proposed = open_proposals(agent.link.get_pending(), agent)
+    proposed = open_proposals(agent.transport.get_pending(), agent)
     signers = {name_of(other): sponsors_of(other, agent.state) for other in proposed}
     return {name: members for name, members in signers.items() if members and name != name_of(proposal)}
 
@@ -225,7 +225,7 @@ def report_proposal(
 
 def _check_removed_by(proposal: Proposal, agent: Agent) -> None:
     """Fail for a fully signed policy that the replica lacks, unless that policy ended this agent's access."""
-    is_locked_out = agent.stale is not None and agent.stale.code == "caller.unknown"
+    is_locked_out = agent.sync_error is not None and agent.sync_error.code == "caller.unknown"
     if is_locked_out and own_keys(agent)[-1] not in keyring_of(proposal.policy).agents.values():
         return
     raise UserFacingError(
@@ -242,7 +242,9 @@ def _draw_adopted(
     screen.say(Severity.PROVED, "The new policy is now active.")
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
-    screen.command(*status_command(Viewer(options=agent.home.option, status_file=bring_status(agent))))
+    screen.command(
+        *status_command(Viewer(options=agent.home.option, status_file=try_save_status_file(agent)))
+    )
     if has_new_root:
         screen.add("The root of trust has changed. Your users also trust the old root until they run:")
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")

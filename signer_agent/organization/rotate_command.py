@@ -109,7 +109,7 @@ def _enroll(agent: Agent, chosen: ChosenKey, current: Key, *, is_spare: bool) ->
         agent.home.write_settings(
             replace(settings, key=settings.next_key if has_taken_over else settings.key, next_key=source)
         )
-    agent.link.enroll(sign_enrollment(enrollment, keys))
+    agent.transport.enroll(sign_enrollment(enrollment, keys))
 
 
 def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool) -> None:

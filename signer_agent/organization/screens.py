@@ -11,7 +11,7 @@ from quorumseal.governance.review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.notices import notice_texts
-from quorumseal.policy_text.summary import describe, lost_key_text
+from quorumseal.policy_text.summary import describe_policy, lost_key_text
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
@@ -27,7 +27,7 @@ def open_screen(*, as_json: bool) -> Screen:
 
 def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> None:
     """Draw the summary of a policy, followed by the warnings about it."""
-    screen.facts([*describe(root, policy), ("Lost keys", lost_key_text(root))])
+    screen.facts([*describe_policy(root, policy), ("Lost keys", lost_key_text(root))])
     draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
 
 

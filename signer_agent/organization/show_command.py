@@ -8,7 +8,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.policy_warnings import find_warnings
@@ -60,7 +60,7 @@ def run(options: Options) -> int:
         if options.json:
             print_json(_to_json(agent, state))
         elif options.toml:
-            sys.stdout.write(write_policy_config(plan_of(state.root, state.policy)))
+            sys.stdout.write(write_policy_config(policy_config_of(state.root, state.policy)))
         elif options.keys:
             open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
         else:
@@ -129,7 +129,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "code": format_log_verification_code(state),
         "root": state.root.to_json(),
         "policy": state.policy.to_json(),
-        "toml": write_policy_config(plan_of(state.root, state.policy))
+        "toml": write_policy_config(policy_config_of(state.root, state.policy))
         if isinstance(state.settings, PolicySettings)
         else None,
         "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),

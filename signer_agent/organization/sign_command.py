@@ -7,7 +7,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.proposal_checks import (
@@ -73,7 +73,7 @@ def sign_pending_proposal(
     Returns:
         False if there is nothing to sign.
     """
-    context, pending = proposals.read_memory(agent), agent.link.get_pending()
+    context, pending = proposals.read_policy_context(agent), agent.transport.get_pending()
     state = context.state
     _check_nothing_lost(agent, pending)
     proposed = open_proposals(pending, agent)
@@ -95,7 +95,7 @@ def sign_pending_proposal(
         else:
             enrollments = proposals.open_enrollments(pending, state)
             proposal = draft_change(
-                plan_of(state.root, state.policy), edit_options, enrollments, context, at=now()
+                policy_config_of(state.root, state.policy), edit_options, enrollments, context, at=now()
             )
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
@@ -129,7 +129,7 @@ def check_may_sign_unnamed(agent: Agent, proposal: Proposal, context: PolicyCont
 
 def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
     """Refuse to start a new log from a rolled-back log, whose missing entries may be blocks or rejections."""
-    origin, stale = agent.state.policy.log.origin, agent.stale
+    origin, stale = agent.state.policy.log.origin, agent.sync_error
     origins = (proposal.policy.log.origin for proposal in pending.proposals)
     if stale and stale.code == "log.behind" and any(other != origin for other in origins):
         reason = "The coordinator lacks entries that your copy has, and a new log would lose them forever"

@@ -52,7 +52,7 @@ def fetch_published(
     return published, status
 
 
-def bring_status(agent: Agent) -> str | None:
+def try_save_status_file(agent: Agent) -> str | None:
     """Try to save an up-to-date status file in the agent home directory, and return its path or None.
 
     Errors are ignored, because the statement that the command signed takes effect without this download.
@@ -71,7 +71,7 @@ def bring_status(agent: Agent) -> str | None:
 def _wait_for_add_ons(agent: Agent, request: str | None) -> PublishedRelease:
     ends_at = time.monotonic() + MAX_ADD_ON_SECONDS
     while True:
-        published = agent.link.get_published(request)
+        published = agent.transport.get_published(request)
         if all(delivery.trouble for delivery in published.undelivered) or time.monotonic() > ends_at:
             return published
         time.sleep(_PAUSE_SECONDS)
@@ -91,7 +91,7 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
     require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
     if witnessed := find_witnessed_status(known, history):
         is_as_new = witnessed.entry.policy in status.policy.lineage
-        require(is_as_new and any(map(witnessed.entry.holds_head, status.heads)), "status.stale")
+        require(is_as_new and any(map(witnessed.entry.records_head, status.heads)), "status.stale")
     # Under the same policy, a status file can also include revocations that no witness has cosigned yet.
     if status.policy.digest == known.policy.digest:
         require(
@@ -100,7 +100,7 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
 
 
 def _is_in_effect(outcome: Outcome) -> bool:
-    return outcome.revocation is not None and outcome.revocation.holds_at(now())
+    return outcome.revocation is not None and outcome.revocation.is_active_at(now())
 
 
 def _check_bundle(agent: Agent, bundle: bytes, ceremony_state: CeremonyState, status: VerifiedStatus) -> None:

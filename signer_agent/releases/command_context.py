@@ -13,8 +13,8 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason, cases_of
-from quorumseal.terminal.record_screen import draw_next, draw_verdict
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
+from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.summary_line import Viewer, request_line, stale_signatures_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -75,7 +75,7 @@ class CommandContext:
     @property
     def is_current(self) -> bool:
         """Whether the agent's copy of the log has just been synchronized with the coordinator."""
-        return self.agent.stale is None and not self.agent.is_air_gapped
+        return self.agent.sync_error is None and not self.agent.is_air_gapped
 
     def command(self, arguments: str) -> str:
         """Return a complete command to suggest, including options such as ``--home`` that the user gave."""
@@ -89,7 +89,7 @@ class CommandContext:
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
-        if ceremonies := cases_of(self.agent.history, *release):
+        if ceremonies := ceremonies_of(self.agent.history, *release):
             return ceremonies
         reason, command = f"No one has requested {release}", self.command("list")
         raise UserFacingError("release.unknown", reason, "To list the releases, run:", command=command)
@@ -132,7 +132,7 @@ class CommandContext:
             done: A sentence that says what was signed.
             more: Additional fields for the JSON output.
         """
-        is_known = bool(cases_of(self.agent.history, *release))
+        is_known = bool(ceremonies_of(self.agent.history, *release))
         record = self.record(release) if is_known else None
         if self.as_json:
             print_json({"done": True, "record": plain(record), **(more or {})})
@@ -143,16 +143,18 @@ class CommandContext:
             if record.is_stopped:
                 self._draw_after_stop(record)
             else:
-                draw_next(self.screen, record, self.viewer)
+                draw_next_steps(self.screen, record, self.viewer)
         return ExitCode.DONE
 
     def _draw_after_stop(self, record: ReleaseRecord) -> None:
-        from signer_agent.releases.bundle_download import bring_status
+        from signer_agent.releases.bundle_download import try_save_status_file
 
         state = self.agent.state
         if stale := stale_signatures_text(record, state.policy):
             self.screen.say(Severity.WARNING, stale)
-        draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
+        draw_next_steps(
+            self.screen, record, replace(self.viewer, status_file=try_save_status_file(self.agent))
+        )
         if state.blocked - {key.id for key in state.policy.revoked_keys}:
             label = "Users still trust the blocked keys. To revoke them, now or after their owner rejoins:"
             self.screen.command(label, self.command("policy sign --since TIME"))

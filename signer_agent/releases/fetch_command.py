@@ -6,7 +6,7 @@ from argparse import ArgumentParser
 from collections.abc import Mapping
 from typing import Final
 
-from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
@@ -16,7 +16,7 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.images import images_in
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.publication import bundle_name
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
@@ -24,7 +24,7 @@ from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.agent import add_agent_options, open_agent
-from signer_agent.offline_transfer import write_copy
+from signer_agent.offline_transfer import write_log_export
 from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
@@ -85,7 +85,7 @@ def run(options: Options) -> int:
 
 
 def _fetch_log(context: CommandContext, path: str) -> None:
-    write_copy(context.agent, path)
+    write_log_export(context.agent, path)
     state, name = context.agent.replica.state, shell_quote(os.path.basename(path))
     if context.as_json:
         print_json(
@@ -125,7 +125,7 @@ def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) 
     status, bundle = _write(
         directory, {STATUS_NAME: published.status, bundle_name(ceremony_state): published.bundle}
     )
-    sidecars = write_beside(directory, ceremony_state.release, published.beside)
+    sidecars = write_sidecars(directory, ceremony_state.release, published.beside)
     record = context.record(release)
     has_files, command = _verify_command(context, ceremony_state, directory, bundle, status)
     if context.as_json:
@@ -163,7 +163,7 @@ def _find_valid_release(context: CommandContext, release: ReleaseId) -> Ceremony
     agent, record = context.agent, context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
         for ceremony_state in reversed(approved_releases(agent.history, release)):
-            if standing_of(ceremony_state, agent.state, agent.history, at=now()).condition is wanted:
+            if validity_of(ceremony_state, agent.state, agent.history, at=now()).condition is wanted:
                 return ceremony_state
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
     label, arguments = "To see the release's status, run:", f"show {release.argument}"

@@ -10,9 +10,9 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, labelled_cases, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId
@@ -35,7 +35,7 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
     """
     for last in last_releases(agent.history, request.product):
         if last.version != request.version and last.action is Action.RELEASE:
-            ceremony_state = load_case(agent.history, last.digest)
+            ceremony_state = load_ceremony(agent.history, last.digest)
             if _validity_of(agent, ceremony_state) in (Validity.GOOD, Validity.AWAITS_WITNESS):
                 return ceremony_state
     return None
@@ -43,7 +43,7 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
 
 def approved_releases(history: LogHistory, release: ReleaseId) -> list[CeremonyState]:
     """Return the approved regular and break-glass releases of a version, from oldest to newest."""
-    return labelled_cases(history, index_keys.released(*release))
+    return find_ceremonies(history, index_keys.released(*release))
 
 
 def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[bytes]]:
@@ -58,7 +58,7 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
         other = read_payload(_request_payload(agent.history, commit), Request)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
         if shared and other.version != request.version:
-            condition = _validity_of(agent, load_case(agent.history, other.digest))
+            condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
             if condition not in (Validity.REVOKED, Validity.LAPSED):
                 sharing[other.version] = shared
     return sharing
@@ -89,7 +89,7 @@ def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
 
 
 def _validity_of(agent: Agent, ceremony_state: CeremonyState) -> Validity:
-    return standing_of(ceremony_state, agent.state, agent.history, at=now()).condition
+    return validity_of(ceremony_state, agent.state, agent.history, at=now()).condition
 
 
 def _request_payload(history: LogHistory, commit: StoredEntry) -> bytes:

@@ -12,7 +12,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
 from quorumseal.frozen import plain
 from quorumseal.record.record import ReleaseRecord, ReleaseState
-from quorumseal.terminal.record_screen import draw_next, draw_verdict
+from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.releases.command_context import STATE_CODES, CommandContext
@@ -60,7 +60,7 @@ def run(options: Options) -> int:
         print_json({"record": plain(record)})
     else:
         draw_verdict(context.screen, record, context.viewer)
-        draw_next(context.screen, record, context.viewer)
+        draw_next_steps(context.screen, record, context.viewer)
     if record.verdict.state is ReleaseState.PUBLISHED:
         return ExitCode.PROVISIONAL if record.verdict.break_glass else ExitCode.DONE
     return exit_code_of(STATE_CODES[record.verdict.state])

@@ -11,7 +11,7 @@ _TRANSIENT_PREFIXES: Final = ("coordinator.", "log.", "limit.", "caller.")
 _EXPORT_LOG: Final = "fetch --log log.transfer"
 
 
-def is_passing(error: QuorumsealError) -> bool:
+def is_transient(error: QuorumsealError) -> bool:
     """Return whether the coordinator or its log caused the error, so that resending could still succeed."""
     return error.code.startswith(_TRANSIENT_PREFIXES) and error.code != "coordinator.refused"
 

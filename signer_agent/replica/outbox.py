@@ -25,7 +25,7 @@ from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.state import LogState
@@ -33,7 +33,7 @@ from quorumseal.rules.state_machine import is_logged
 from quorumseal.rules.statements import read_statement
 from quorumseal.wire.transport import Transport
 from signer_agent.replica.attachments import find_attachments, store_attachments
-from signer_agent.replica.errors import corrupted_replica_error, is_passing
+from signer_agent.replica.errors import corrupted_replica_error, is_transient
 from signer_agent.replica.replica import Replica
 
 _APPROVED_WARNING_PERIOD: Final = timedelta(days=7)
@@ -57,7 +57,7 @@ class Outbox:
     """
 
     def __init__(self, replica: Replica, warn: Callable[[str], None]) -> None:
-        self._replica, self._database, self._warn = replica, replica.file, warn
+        self._replica, self._database, self._warn = replica, replica.database, warn
 
     def add(self, envelope: Envelope, attachments: Sequence[Attachment]) -> OutboxItem:
         """Save a statement and its attachments to disk. Call this method before sending the statement."""
@@ -68,7 +68,7 @@ class Outbox:
             self._database.run("INSERT OR IGNORE INTO journal (digest, envelope) VALUES (?, ?)", *row)
         return item
 
-    def unarrived(self, *, with_dormant: bool = False) -> list[OutboxItem]:
+    def undelivered(self, *, with_dormant: bool = False) -> list[OutboxItem]:
         """Return the statements that are not in the log, oldest first, and remove all delivered ones."""
         found = []
         query = "SELECT envelope, is_dormant FROM journal WHERE ? OR NOT is_dormant ORDER BY rowid"
@@ -89,7 +89,7 @@ class Outbox:
         """Return this agent's rejections that apply to a request but are missing from the log."""
         return [
             item
-            for item in self.unarrived(with_dormant=True)
+            for item in self.undelivered(with_dormant=True)
             if (rejected := _find_rejected(item.statement, self._replica))
             and _applies_to(request, rejected.request, item.statement.signer)
         ]
@@ -111,7 +111,7 @@ class Outbox:
         try:
             transport.submit(item.envelope, list(attachments.values()))
         except QuorumsealError as error:
-            if not is_passing(error) and not isinstance(item.statement, Rejection):
+            if not is_transient(error) and not isinstance(item.statement, Rejection):
                 self._forget(item)
             raise
 
@@ -119,7 +119,7 @@ class Outbox:
         """Resend the statements that can still have an effect, and return whether any were sent."""
         has_sent, in_flight = False, set[str]()
         # A transient error stops the loop and delays all later statements, so send rejections first.
-        unarrived = self.unarrived(with_dormant=True)
+        unarrived = self.undelivered(with_dormant=True)
         for item in sorted(unarrived, key=lambda item: not _rejects_open(item.statement, state)):
             statement = item.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in in_flight
@@ -131,14 +131,14 @@ class Outbox:
                 self.send(item, transport)
                 has_sent = True
             except QuorumsealError as error:
-                if is_passing(error):
+                if is_transient(error):
                     break
                 self._warn(f"The coordinator refused your {self.describe(item)} [{error.code}].")
         return has_sent
 
     def warn_about_undelivered(self, state: LogState) -> None:
         """Warn the signer about statements that are still missing from the log."""
-        for item in self.unarrived():
+        for item in self.undelivered():
             if not isinstance(item.statement, Rejection):
                 self._warn(f"Your {self.describe(item)} is not in the log yet. It will be sent again.")
             elif item.statement.request in state.open_ceremonies:
@@ -178,7 +178,7 @@ class Outbox:
         """
         request, signer = rejected.request, item.statement.signer
         lost = f"Your {self.describe(item)} never reached the log"
-        of_version = cases_of(self._replica, request.product, request.version)
+        of_version = ceremonies_of(self._replica, request.product, request.version)
         ceremonies = [
             candidate
             for candidate in of_version
@@ -275,6 +275,6 @@ def _find_rejected(statement: Statement, history: LogHistory) -> CeremonyState |
 
 def _find_ceremony(decision: Decision, history: LogHistory) -> CeremonyState | None:
     try:
-        return load_case(history, decision.request)
+        return load_ceremony(history, decision.request)
     except QuorumsealError:
         return None

@@ -29,7 +29,7 @@ from quorumseal.rules.log_store import StoredLog
 from quorumseal.rules.state import LogState, append_entry, start_log
 from quorumseal.terminal.screen import count_meter
 from quorumseal.wire.time_budget import CoordinatorTimeBudget
-from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_split_view_proof
+from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.wire.transport import Transport
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
@@ -82,7 +82,7 @@ def read_log(
         UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
             signed two histories (``log.fork``), or its response cannot be verified.
     """
-    home, previous = replica.file.home, replica.state
+    home, previous = replica.database.home, replica.state
     origin, start = (previous.policy.log.origin, previous.witness_state.tree.size) if previous else (None, 0)
     known = {log.origin for log in replica.logs()}
     with time_budget.running(), open_download_buffer(home, time_budget) as buffer:
@@ -93,7 +93,7 @@ def read_log(
         except _SplitViewError as split_view:
             # The transaction was rolled back. Save the proof, and then retry, because the buffer may also
             # contain a new log that replaces this one.
-            with replica.file.writing():
+            with replica.database.writing():
                 replica.save_split_view_proof(split_view.origin, split_view.proof)
             _apply_buffer(replica, buffer, pinned)
     if replica.has_split_view:
@@ -109,7 +109,7 @@ def read_log(
 
 
 def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
-    with replica.write_transaction() if buffer.count else replica.file.reading():
+    with replica.write_transaction() if buffer.count else replica.database.reading():
         for segment in buffer.segments:
             _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
         if replica.state is not None and not pinned.fits(replica.state):
@@ -176,7 +176,7 @@ def _compare_longer(
 
 
 def _leaves_of(entries: Iterable[bytes]) -> tuple[bytes, ...]:
-    return tuple(islice(map(leaf_hash, entries), MAX_FORK_LEAVES))
+    return tuple(islice(map(leaf_hash, entries), MAX_SPLIT_VIEW_LEAVES))
 
 
 def _store_segment(replica: Replica, segment: LogSegment, start: int, entries: Iterable[bytes]) -> None:
@@ -204,7 +204,7 @@ def _apply_entry(replica: Replica, state: LogState | None, data: bytes, at: date
     except UserFacingError:
         raise
     except QuorumsealError as error:
-        raise errors.rule_violation_error(error, replica.file.home) from None
+        raise errors.rule_violation_error(error, replica.database.home) from None
 
 
 def _open_own_checkpoint(note: bytes, state: LogState) -> bytes:

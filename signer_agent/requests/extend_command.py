@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
-from quorumseal.rules.calendar import Span
+from quorumseal.rules.calendar import Duration
 from quorumseal.rules.notes import Extension
 from quorumseal.system.deadlines import end_of
 from quorumseal.terminal.times import time_text
@@ -25,7 +25,7 @@ current deadline.
 class Options(StatementOptions):
     """The options of ``quorumseal extend``."""
 
-    deadline: Span
+    deadline: Duration
 
 
 def add_arguments(parser: ArgumentParser) -> None:

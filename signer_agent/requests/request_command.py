@@ -16,11 +16,11 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.requests.drafts import RequestParams
@@ -168,7 +168,7 @@ def _request_as_job(options: Options) -> int:
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     files, artifacts = _collect_artifacts(options)
     check_approvable(files, None)
-    JOB_REQUESTER.load().ask_as_job(
+    JOB_REQUESTER.load().request_as_job(
         options.release,
         artifacts,
         gather_evidence(options.evidence),
@@ -195,7 +195,7 @@ def _collect_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, 
 def _check_unique_names(artifacts: Sequence[Subject]) -> None:
     for name, uses in Counter(subject.name for subject in artifacts).items():
         if uses > 1:
-            reason = f"Two artifacts would have the same name, {as_name(name)}"
+            reason = f"Two artifacts would have the same name, {quote_untrusted_name(name)}"
             raise UserFacingError("usage.arguments", reason, "Use each repository once, or rename the file.")
 
 
@@ -222,7 +222,7 @@ def _find_earlier_request(context: CommandContext, release: ReleaseId) -> Ceremo
     """
     ceremonies = [
         ceremony_state
-        for ceremony_state in cases_of(context.agent.history, *release)
+        for ceremony_state in ceremonies_of(context.agent.history, *release)
         if ceremony_state.request.action.releases
     ]
     approved = [ceremony_state for ceremony_state in ceremonies if ceremony_state.is_committed]

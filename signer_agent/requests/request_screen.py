@@ -17,7 +17,7 @@ from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
-from quorumseal.terminal.untrusted_text import as_name, shell_quote, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
 from signer_agent.releases.release_argument import ReleaseId
 
 _MAX_SHOWN_FILES: Final = 20
@@ -68,7 +68,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]
     for label, names in (
         ("Images", images),
-        ("Files", [as_name(subject.name) for subject in files_in(request.artifacts)]),
+        ("Files", [quote_untrusted_name(subject.name) for subject in files_in(request.artifacts)]),
     ):
         if names:
             listed = names_text(names, limit=_MAX_SHOWN_FILES)

@@ -10,7 +10,7 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.calendar import Span
+from quorumseal.rules.calendar import Duration
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import describe_request
@@ -41,7 +41,7 @@ _NOUNS: Final = {Action.BREAK_GLASS: "break-glass release", Action.REVOKE: "revo
 class NewRequestOptions(AgentOptions, ConsentOptions):
     """The options that ``add_request_options`` adds."""
 
-    deadline: Span | None
+    deadline: Duration | None
     supersede: bool
     no_approve: bool
 
@@ -83,7 +83,7 @@ def submit_request(
     elif not agent.is_air_gapped and earlier.digest not in agent.state.open_ceremonies:
         # Send the request again, because only the coordinator's response shows whether the coordinator is
         # withholding the request or never accepted it.
-        for unsent in agent.journal.unarrived():
+        for unsent in agent.outbox.undelivered():
             if unsent.statement == earlier:
                 agent.send(unsent.envelope, ())
     approves = (
@@ -110,9 +110,11 @@ def submit_request(
     question = f"Approve this {noun}{roles}?" if earlier else question
     # --reason describes the release and was written before the requester saw any warnings. It justifies the
     # warnings only if the requester also used --yes or --accept-warnings.
-    justification = approval_options.why if approval_options.yes or approval_options.despite else None
-    accepted = approval_options.despite | _IMPLICITLY_ACCEPTED
-    consent_options = replace(approval_options, despite=accepted, why=justification)
+    justification = (
+        approval_options.reason if approval_options.yes or approval_options.accepted_warnings else None
+    )
+    accepted = approval_options.accepted_warnings | _IMPLICITLY_ACCEPTED
+    consent_options = replace(approval_options, accepted_warnings=accepted, reason=justification)
     comment = obtain_consent(context, question, review, consent_options)
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)

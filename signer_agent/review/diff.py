@@ -4,9 +4,9 @@
 import os
 import sys
 
-from quorumseal.addon_api.diffs import DiffFormat, DiffParams, ask_for_diff, show_diff
+from quorumseal.addon_api.diffs import DiffFormat, DiffParams, render_diff_in_worker, show_diff
 from quorumseal.errors import UserFacingError
-from quorumseal.terminal.layout import look_of
+from quorumseal.terminal.layout import detect_output_style
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.review.inspection import COPY_FAILED, build_inspection_input
 from signer_agent.review.review import Review, private_directory
@@ -27,7 +27,10 @@ def show_release_diff(
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
     stream = sys.stderr if context.as_json else sys.stdout
-    style, form = look_of(stream, os.environ), DiffFormat.asked(as_page=as_page, as_json=as_json)
+    style, form = (
+        detect_output_style(stream, os.environ),
+        DiffFormat.from_options(as_page=as_page, as_json=as_json),
+    )
     with private_directory() as directory:
         try:
             inputs = build_inspection_input(
@@ -37,7 +40,7 @@ def show_release_diff(
             raise UserFacingError(
                 "review.diff", COPY_FAILED, "Check the free disk space, and try again."
             ) from None
-        drawn = ask_for_diff(
+        drawn = render_diff_in_worker(
             DiffParams(sample=inputs, form=form, width=style.width, color=style.color, source=source)
         )
     return show_diff(drawn, form, stream)

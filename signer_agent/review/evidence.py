@@ -12,7 +12,7 @@ from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import Unreadable
-from quorumseal.system.files import open_plain_file
+from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent
 
@@ -47,7 +47,7 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
     """
     evidence, remaining = {}, MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # Reserve space for the reason and salts.
     for name, found in assign_file_names(paths).items():
-        with open_plain_file(found.path, follow_link=False) as file:
+        with open_regular_file(found.path, follow_link=False) as file:
             evidence[name] = file.read(min(found.size, remaining) + 1)
         remaining -= len(evidence[name])
         if remaining < 0:

@@ -41,7 +41,7 @@ class ResolvedImage(Frozen):
     def objection(self) -> str | None:
         """The reason why the image must not be approved, or None. An unreachable registry is not a reason."""
         if error := self.described.trouble:
-            return None if error.is_away else f"cannot be approved: {error.reason}"
+            return None if error.is_unavailable else f"cannot be approved: {error.reason}"
         return None if self.matches else _OTHER_IMAGE
 
 

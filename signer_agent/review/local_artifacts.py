@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from quorumseal.artifacts.finder import HashedFile, find_artifacts
-from quorumseal.artifacts.oci_manifests import check_is_no_manifest
+from quorumseal.artifacts.oci_manifests import check_not_manifest
 from quorumseal.cli.prompts import can_ask, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
@@ -18,7 +18,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.untrusted_text import as_name, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from signer_agent.home.home import AgentSettings
 
 if TYPE_CHECKING:
@@ -152,11 +152,11 @@ def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
         check_images(files.images, reject_command)
     for file in files.hashed:
         if not file.matches:
-            reason = f"Nothing was signed, because {as_name(_source(file))} does not match the requested hash"
+            reason = f"Nothing was signed, because {quote_untrusted_name(_source(file))} does not match the requested hash"
             next_step = "Check that you specified the correct file."
             next_step += " If your copy is correct, reject the request:" if reject_command else ""
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")
-        check_is_no_manifest(file.path, file.sha256, file.artifact.name)
+        check_not_manifest(file.path, file.sha256, file.artifact.name)
 
 
 def _missing(request: Request, hashed: Sequence[HashedFile]) -> list[Subject]:

@@ -201,7 +201,7 @@ def _find_revocations(
         if commit in request.lifts:
             files = "contains some of the same files" if shares_files else "contains different files"
             yield _warning("lift", f"The request lifts {stop}, and {files}")
-        elif (shares_files or revocation.version == request.version) and revocation.holds_at(at):
+        elif (shares_files or revocation.version == request.version) and revocation.is_active_at(at):
             yield _critical(
                 "stopped", f"Verification of this release will fail, because {stop} applies to it"
             )

@@ -10,7 +10,7 @@ from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.policy import Action
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.renewal import find_backlog
 from quorumseal.rules.state import get_ceremony_state
@@ -64,7 +64,7 @@ class ActivityReporter:
         for release in dict.fromkeys(
             (ceremony_state.request.product, ceremony_state.request.version) for ceremony_state in ceremonies
         ):
-            self._report_release(agent, agent.record(cases_of(agent.history, *release)))
+            self._report_release(agent, agent.record(ceremonies_of(agent.history, *release)))
         self._next_position, self._policy = state.size, state.policy.digest
         if name in state.root.persons and time.monotonic() >= self._next_proposal_check:
             self._next_proposal_check = time.monotonic() + PROPOSAL_SECONDS
@@ -96,7 +96,7 @@ class ActivityReporter:
                 self._screen.command(label, command)
 
     def _report_proposals(self, agent: Agent) -> None:
-        name, proposals = agent.settings.name, open_proposals(agent.link.get_pending(), agent)
+        name, proposals = agent.settings.name, open_proposals(agent.transport.get_pending(), agent)
         awaiting = {
             proposal.policy.digest for proposal in proposals if name in awaited_signers(proposal, agent.state)
         }

@@ -14,8 +14,8 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision
 from quorumseal.record.severity import Severity
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
-from quorumseal.rules.pending_approvers import whose_turn
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.terminal.screen import Screen, no_progress
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 from signer_agent.agent import Agent
@@ -29,7 +29,7 @@ MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0
 """The longest delay before a request is retried. A retry is useful if the local build was still running."""
 _DEFAULT_OPTIONS: Final = ApprovalOptions(
-    yes=True, why=None, despite=frozenset(), checks=frozenset(), roles=frozenset()
+    yes=True, reason=None, accepted_warnings=frozenset(), checks=frozenset(), roles=frozenset()
 )
 
 
@@ -84,15 +84,15 @@ def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
 
     Revocations, break-glass releases, and their ratifications always require a decision by people.
     """
-    request, invited = ceremony_state.request, whose_turn(ceremony_state, agent.state).values()
+    request, invited = ceremony_state.request, invited_approvers(ceremony_state, agent.state).values()
     if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
         return False
-    unarrived = (item.statement for item in agent.journal.unarrived())
+    unarrived = (item.statement for item in agent.outbox.undelivered())
     if any(
         isinstance(statement, Decision) and statement.request == request.digest for statement in unarrived
     ):
         return False
-    others = cases_of(agent.history, request.product, request.version)
+    others = ceremonies_of(agent.history, request.product, request.version)
     return not any(state.is_committed and state.request.action is Action.BREAK_GLASS for state in others)
 
 

@@ -9,7 +9,13 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
-from quorumseal.cli.diagnostics import DiagnosticResult, fine, refused, warning, wrong
+from quorumseal.cli.diagnostics import (
+    DiagnosticResult,
+    failed_check,
+    passed_check,
+    result_from_error,
+    warning,
+)
 from quorumseal.errors import QuorumsealError
 from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
@@ -52,17 +58,17 @@ def _run_check(
     try:
         yield from check(agent)
     except QuorumsealError as error:
-        yield refused(explain(error, agent.home.option))
+        yield result_from_error(explain(error, agent.home.option))
 
 
 def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
     directory = shell_quote(str(agent.home.directory))
     if agent.home.directory.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
         message = f"Other users can replace the files in {directory}"
-        yield wrong(message, "To restrict access", f"chmod 700 {directory}")
-    if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
+        yield failed_check(message, "To restrict access", f"chmod 700 {directory}")
+    if agent.replica.database.run("PRAGMA quick_check") != [("ok",)]:
         raise corrupted_replica_error(agent.home)
-    yield fine("Your copy of the log passed the database integrity check")
+    yield passed_check("Your copy of the log passed the database integrity check")
 
 
 def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -76,23 +82,23 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
         if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
             message = "Your ssh-agent may be forwarded, so the root user on this computer could sign as you"
             yield warning(message, "Sign on the computer that has the key.")
-        yield fine(f"The key {shell_quote(source)} is available")
+        yield passed_check(f"The key {shell_quote(source)} is available")
 
 
 def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:
     """Check the connection by synchronizing the log, which also detects an incorrect clock."""
     agent.sync()
-    yield fine("The coordinator is reachable, and its log is consistent with your copy")
+    yield passed_check("The coordinator is reachable, and its log is consistent with your copy")
 
 
 def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
-    for item in agent.journal.unarrived():
-        message = f"Your {agent.journal.describe(item)} is not in the log"
+    for item in agent.outbox.undelivered():
+        message = f"Your {agent.outbox.describe(item)} is not in the log"
         if isinstance(item.statement, Rejection):
-            yield wrong(message, "Tell your colleagues directly, and notify the operator.")
+            yield failed_check(message, "Tell your colleagues directly, and notify the operator.")
         else:
             yield warning(message, "Every command resends it. If the problem persists, notify the operator.")
-    if agent.replica.forks() and not agent.replica.has_split_view:
+    if agent.replica.split_view_proofs() and not agent.replica.has_split_view:
         command = agent.home.command("fetch --log log.transfer")
         yield warning("An earlier log had a split view", "To export the proof for your auditor", command)
 
@@ -103,13 +109,13 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
         return
     key = agent.listed_key()
     if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
-        yield wrong(
+        yield failed_check(
             "Your key is blocked",
             "If it was not stolen, ask the policy administrators to unblock it. Otherwise, join again with a "
             "new --home directory.",
         )
     else:
-        yield fine(f"The policy lists your key for {settings.name}")
+        yield passed_check(f"The policy lists your key for {settings.name}")
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
         next_step = "Ask the policy administrators to run quorumseal policy sign."
         yield warning("The policy does not list your next key yet", next_step)
@@ -117,11 +123,11 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
 
 def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
     if find_witness_name(agent.state, agent.agent_key) is None:
-        yield fine("Your agent is not a witness")
+        yield passed_check("Your agent is not a witness")
     elif agent.home.is_running:
-        yield fine("Your agent is a witness, and it is running")
+        yield passed_check("Your agent is a witness, and it is running")
     else:
-        yield fine("Your agent acts as a witness whenever you run a command")
+        yield passed_check("Your agent acts as a witness whenever you run a command")
 
 
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
@@ -129,11 +135,11 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     state, at = agent.state, datetime.now(UTC)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
-        yield wrong(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)
+        yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)
     elif state.policy.expires - at <= RENEWAL_NOTICE:
         yield warning(f"The policy expires on {day_text(state.policy.expires)}", "To renew it", renew)
     else:
-        yield fine(f"The policy is valid until {day_text(state.policy.expires)}")
+        yield passed_check(f"The policy is valid until {day_text(state.policy.expires)}")
 
 
 def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:

@@ -16,7 +16,7 @@ def fetch_outdated_release_keys(agent: Agent) -> list[str]:
     if not agent.state.policy.release_keys or agent.is_air_gapped or not POLICY_RECEIPT_CHECKER.is_registered:
         return []
     keys = POLICY_RECEIPT_CHECKER.load().fetch_unconfirmed_keys(
-        agent.link.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS
+        agent.transport.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS
     )
     return [fingerprint(key) for key in keys]
 

@@ -12,7 +12,7 @@ import pytest
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.addon_api.release_exporters import ReleaseExporter
-from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
@@ -129,7 +129,7 @@ def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
 
 def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
     with pytest.raises(FormatError):
-        write_beside(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
+        write_sidecars(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
     assert not [*tmp_path.iterdir()]
 
 
@@ -137,7 +137,7 @@ def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Pa
     (tmp_path / "dist").mkdir()
     (tmp_path / "dist" / "widget.tgz").write_text("approved")
     (tmp_path / "widget@1.0.signatures").symlink_to("dist")
-    write_beside(str(tmp_path), "widget@1.0", [("signatures/widget.tgz", b"other")])
+    write_sidecars(str(tmp_path), "widget@1.0", [("signatures/widget.tgz", b"other")])
     assert (tmp_path / "dist" / "widget.tgz").read_text() == "approved"
     assert sorted(path.name for path in tmp_path.iterdir()) == ["dist", "widget@1.0.signatures"]
 

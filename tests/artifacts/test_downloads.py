@@ -11,7 +11,7 @@ import pytest
 
 from quorumseal.artifacts import downloads
 from quorumseal.artifacts.downloads import check_address, download_artifacts
-from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import GOOD, subject
 from tests.harness.web import page, serving
@@ -92,7 +92,7 @@ def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
         )
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
         with pytest.raises(HttpRequestError):
-            list(fetch_pieces(url, FetchLimits(max_bytes=10, seconds=2, check=check)))
+            list(fetch_chunks(url, FetchLimits(max_bytes=10, seconds=2, check=check)))
     assert (asked, addresses) == ([], ["127.0.0.1"])
 
 
@@ -121,7 +121,7 @@ def test_a_download_is_bounded_in_time_and_size(
 def test_a_length_beyond_the_limit_is_refused_before_any_screen_divides_it() -> None:
     head = b"HTTP/1.1 200 OK\r\nContent-Length: " + b"9" * 400 + b"\r\n\r\n"
     with serving(lambda _: [head, b"x"]) as host, pytest.raises(HttpRequestError, match="more than"):
-        next(fetch_pieces(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
+        next(fetch_chunks(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
 
 
 @pytest.mark.slow
@@ -129,13 +129,13 @@ def test_a_quick_start_pays_for_no_dripping() -> None:
     limits = FetchLimits(max_bytes=1 << 20, seconds=0.5, min_bytes_per_second=1000)
     pieces = chain([OK, bytes(500_000)], slowly(b"x", 200))
     with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match="in time"):
-        list(fetch_pieces(f"http://{host}", limits))
+        list(fetch_chunks(f"http://{host}", limits))
 
 
 @pytest.mark.slow
 def test_a_download_that_is_fast_enough_may_take_longer() -> None:
     with serving(lambda _: chain([OK], slowly(b"x" * 100, 60))) as host:
-        pieces = fetch_pieces(
+        pieces = fetch_chunks(
             f"http://{host}", FetchLimits(max_bytes=6000, seconds=1, min_bytes_per_second=10)
         )
         assert sum(len(chunk.data) for chunk in pieces) == 6000

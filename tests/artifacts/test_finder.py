@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.artifacts.finder import find_artifacts
-from quorumseal.artifacts.oci_manifests import check_is_no_manifest, is_manifest
+from quorumseal.artifacts.oci_manifests import check_not_manifest, is_manifest
 from quorumseal.errors import QuorumsealError
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import START, request, subject
@@ -75,4 +75,4 @@ def test_a_manifest_is_whatever_go_could_read_as_one(data: bytes, is_one: bool) 
 
 def test_a_file_that_changed_since_it_was_hashed_is_not_judged_by_its_new_bytes() -> None:
     with pytest.raises(QuorumsealError, match="changed"):
-        check_is_no_manifest("renamed", subject(content=b"1").digest.sha256, "tool")
+        check_not_manifest("renamed", subject(content=b"1").digest.sha256, "tool")

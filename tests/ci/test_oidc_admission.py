@@ -17,7 +17,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.renewal import find_predecessors
 from quorumseal.wire.grpc_client import start_for_job
@@ -48,7 +48,7 @@ class Entrance:
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
         served.writer.clock.record_agreement()
         served.writer.run(
-            lambda batch: batch.step.adopt_policy(founding(at=now(), notes=settings.to_json()))
+            lambda batch: batch.state_machine.adopt_policy(founding(at=now(), notes=settings.to_json()))
         ).result()
         self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
@@ -63,7 +63,7 @@ class Entrance:
 
     def cases(self) -> list[CeremonyState]:
         with self.host.log() as (_, history):
-            return cases_of(history, "widget", "1.0")
+            return ceremonies_of(history, "widget", "1.0")
 
 
 @pytest.fixture
@@ -192,7 +192,7 @@ def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entran
 
 def change_policy(entrance: Entrance, **changes: Any) -> None:
     proposal = entrance.served.propose("alice bob", **changes)
-    entrance.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
+    entrance.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
 
 
 def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:

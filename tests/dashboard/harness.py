@@ -15,7 +15,7 @@ from quorumseal.frozen import replace
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Evidence, Report
 from quorumseal.rules.state import LogState
@@ -70,7 +70,7 @@ class FakeHost:
         return {digest: self.org.attachments[digest] for digest in self.org.attachments.keys() & digests}
 
     def published(self, request: str) -> PublishedRelease:
-        bundle = self.org.bundle(load_case(self.org.store, request).request)
+        bundle = self.org.bundle(load_ceremony(self.org.store, request).request)
         return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.inspect.evidence.format_detection import read_form
+from quorumseal_addons.inspect.evidence.format_detection import parse_json_report
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode
 from scripts.releasing.archives import pack
 from scripts.releasing.components import list_python_packages, write_components
@@ -107,7 +107,7 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
     pack(layer, tmp_path / "blobs/sha256/bb", 0)
     listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))
     assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
-    assert read_form(JsonNode(listed)).text == "1 package inside"
+    assert parse_json_report(JsonNode(listed)).text == "1 package inside"
 
 
 @pytest.mark.slow

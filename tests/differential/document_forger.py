@@ -9,7 +9,7 @@ from quorumseal.proofs.log.merkle import leaf_hash
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, pre_authentication_encoding
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.proofs.strict_json.values import digest_of, instant_text
+from quorumseal.proofs.strict_json.values import digest_of, format_timestamp
 from tests.differential.checkpoints import prove_last
 from tests.differential.json_mutations import Json, Meddler
 from tests.differential.keys import MalformedSigner, honest_pen
@@ -64,7 +64,7 @@ class Forger:
             "trust": self._file("trust", self._trust),
             "bundle": self._bundle,
             "statuses": self._meddle("statuses", self._statuses),
-            "at": self._meddle("time", instant_text(self._now)),
+            "at": self._meddle("time", format_timestamp(self._now)),
             **self._meddle("question", question),
         }
 
@@ -105,7 +105,7 @@ class Forger:
             case "revoke-other":
                 self._revoke("0.9", _HASHES[1:2])
             case "hold":
-                self._revoke("1.0", [], until=instant_text(self._now + 3 * DAY))
+                self._revoke("1.0", [], until=format_timestamp(self._now + 3 * DAY))
             case "recent-hold":
                 self._recent = [{"entries": self._ceremony("bob", "bob carol/phone", action="hold")}]
             case "forget":
@@ -134,7 +134,7 @@ class Forger:
 
     def _adopt_policy(self) -> None:
         links = {"root": self._root, "history": self._lineage, "seen": self._head()}
-        expires = instant_text(self._now + 20 * DAY)
+        expires = format_timestamp(self._now + 20 * DAY)
         policy = self._meddle("policy", {**self._with_odd_keys(self._draft), **links, "expires": expires})
         envelope, digest = self._sign("policy", policy, _GOVERNORS)
         self._lineage, self._signed = [*self._lineage, digest], {"roots": self._roots, "policy": envelope}
@@ -157,7 +157,7 @@ class Forger:
     def _ceremony(self, by: str, approvers: str, **changes: Any) -> list[Json]:
         """In the cast, a minus before a label makes a rejection."""
         by, *deciders = self._meddle("cast", [by, *approvers.split()])
-        at, expires = instant_text(self._now), instant_text(self._now + 7 * DAY)
+        at, expires = format_timestamp(self._now), format_timestamp(self._now + 7 * DAY)
         usual = {**_REQUEST, "signer": owner(by), "signed_at": at, "expires": expires}
         asked = self._meddle("request", {**usual, "policy": self._lineage[-1], **changes})
         envelope, digest = self._sign("request", asked, [by])
@@ -199,7 +199,7 @@ class Forger:
     def _publish_status(self) -> None:
         entry = self._write("status", body={"head": self._head()})
         status = {"entry": entry, "proofs": self._prove(), "outcomes": self._outcomes, "recent": self._recent}
-        status = self._meddle("status", {**status, "signed_at": instant_text(self._now)})
+        status = self._meddle("status", {**status, "signed_at": format_timestamp(self._now)})
         self._recent = []
         envelope, _ = self._sign("status", status, ["log"])
         self._statuses.append(self._file("status-file", {**self._signed, "status": envelope}))
@@ -216,13 +216,13 @@ class Forger:
         return self._meddle("envelope", envelope), digest_of(payload)
 
     def _write(self, kind: str, **fields: Any) -> Json:
-        usual = {"type": kind, "at": instant_text(self._now), "policy": self._lineage[-1]}
+        usual = {"type": kind, "at": format_timestamp(self._now), "policy": self._lineage[-1]}
         entry: Json = self._meddle("entry", {**usual, **fields})
         self._leaves.append(leaf_hash(canonical_json(entry)))
         return entry
 
     def _prove(self) -> list[Json]:
-        cosigned = [(witness, instant_text(self._now)) for witness in self._witnesses]
+        cosigned = [(witness, format_timestamp(self._now)) for witness in self._witnesses]
         return prove_last(self._leaves, cosigned, self._meddle, self._pen_of)
 
     def _file(self, name: str, fields: Json) -> str:

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from random import Random
 from typing import Any, Final, TypeAlias
 
-from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.proofs.strict_json.values import format_timestamp
 from tests.harness.documents import DAY, MINUTE
 
 Json: TypeAlias = dict[str, Any]
@@ -76,7 +76,7 @@ class FieldValuePool:
         """Return an instant at which some rule changes its mind, or just beside it."""
         beside = timedelta(milliseconds=chance.choice((-1000, -1, 0, 0, 1, 1000)))
         span = chance.choice(_SPANS) * chance.choice((1, 1, 1, -1))
-        return instant_text(datetime.fromisoformat(chance.choice(self.instants)) + span + beside)
+        return format_timestamp(datetime.fromisoformat(chance.choice(self.instants)) + span + beside)
 
 
 def change_plausibly(place: str, document: Any, kin: FieldValuePool, chance: Random) -> Any:

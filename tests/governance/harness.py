@@ -7,10 +7,10 @@ from typing import Any, Final
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_founding
+from quorumseal.governance.bootstrap import draft_first_policy
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.facts import PolicyError
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import PolicyContext, load_policy_context
 from quorumseal.kernel.documents import write_payload
 from quorumseal.policy_text.errors import explain_policy_error
@@ -74,7 +74,7 @@ def enrollment(label: str, *, agent: str = "", voucher: str = "", **changes: Any
 
 
 def first_proposal(file: str = FILE) -> Proposal:
-    return draft_founding(file, [*map(enrollment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
+    return draft_first_policy(file, [*map(enrollment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
 
 
 def with_policy(proposal: Proposal, **changes: Any) -> Proposal:
@@ -103,7 +103,7 @@ class OrgFromPolicyFile(InMemoryOrg):
         return load_policy_context(self.state, self.store, lambda _: 0)
 
     def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
-        config = plan_of(self.state.root, self.state.policy)
+        config = policy_config_of(self.state.root, self.state.policy)
         return draft_change(config, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
 
     def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:

@@ -7,7 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.kernel.entries import FIRST_HEAD
@@ -108,7 +108,7 @@ def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
 
 def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrollment() -> None:
     org = OrgFromPolicyFile()
-    config = replace(plan_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
+    config = replace(policy_config_of(org.state.root, org.state.policy), without_keys=names("pat dan"))
     enrolled = [enrollment("dan/2", voucher="dan"), enrollment("pat")]
     bare = draft_change(config, PolicyEditOptions(), enrolled, org.memory, at=org.now)
     assert holds(bare, "dan", "")

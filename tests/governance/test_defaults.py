@@ -3,13 +3,13 @@ import pytest
 
 from quorumseal.errors import FormatError
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import preview_first_policy, read_founders, suggest_policy_file
+from quorumseal.governance.bootstrap import preview_first_policy, read_initial_signers, suggest_policy_file
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.policy_text.formatting import quorum_text
 from quorumseal.policy_text.notices import notice_texts
-from quorumseal.policy_text.summary import describe, lost_key_text
+from quorumseal.policy_text.summary import describe_policy, lost_key_text
 from tests.governance.harness import FILE, error_of
 from tests.harness.documents import DAY, START
 
@@ -57,7 +57,7 @@ def test_a_team_gets_rules_that_work_whoever_asks(
 
 
 def test_one_person_is_told_that_it_takes_two() -> None:
-    assert "needs at least two people" in error_of(lambda: read_founders(suggested("a+b")))
+    assert "needs at least two people" in error_of(lambda: read_initial_signers(suggested("a+b")))
 
 
 def test_no_name_writes_into_the_file() -> None:
@@ -153,7 +153,7 @@ def test_a_policy_is_described_whole() -> None:
         "Before a bundle is published, the agent of alice, bob, carol, dan, or rita must verify and cosign "
         "the log. This prevents the coordinator from rewriting the log unnoticed."
     )
-    assert describe(root, policy, with_keys=False) == [
+    assert describe_policy(root, policy, with_keys=False) == [
         ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
         ("Machine signer", "ci (managers)"),
         ("Rules for", "gadget and widget"),
@@ -174,7 +174,7 @@ def test_a_policy_is_described_whole() -> None:
 
 
 def test_nobody_hides_at_the_end_of_a_long_list() -> None:
-    lines = dict(describe(*founded(suggested("a " * 30))))
+    lines = dict(describe_policy(*founded(suggested("a " * 30))))
     assert all(
         f"p{number}" in lines[label]
         for number in range(30)

@@ -6,12 +6,12 @@ from datetime import timedelta
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import preview_first_policy, read_founders
+from quorumseal.governance.bootstrap import preview_first_policy, read_initial_signers
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
-from quorumseal.governance.proposal_checks import MAX_POLICY_LIFETIME, check_change, check_founding
+from quorumseal.governance.proposal_checks import MAX_POLICY_LIFETIME, check_change, check_first_policy
 from quorumseal.kernel.signers import MAX_SIGNERS
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy
 from tests.harness.documents import DAY, START, names
@@ -46,7 +46,7 @@ def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
 
 def test_a_founder_refuses_a_founding_without_a_root() -> None:
     proposal = replace(first_proposal(), root_payload=None)
-    error = error_of(lambda: check_founding(proposal, "acme", "alice", ALICES_KEYS, at=START))
+    error = error_of(lambda: check_first_policy(proposal, "acme", "alice", ALICES_KEYS, at=START))
     assert "does not create acme" in error
 
 
@@ -55,14 +55,14 @@ def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_ke
     assert honest.root is not None
     keyring = keyring_of(honest.policy)
     keyring = replace(keyring, agents={**keyring.agents, "ci": key("ci")})
-    hostile = draft(plan_of(honest.root, honest.policy), keyring, DraftBase(), at=START)
-    assert answer(check_founding, hostile, "acme", "alice", ALICES_KEYS, at=START) == "proposal.agents"
+    hostile = draft(policy_config_of(honest.root, honest.policy), keyring, DraftBase(), at=START)
+    assert answer(check_first_policy, hostile, "acme", "alice", ALICES_KEYS, at=START) == "proposal.agents"
 
 
 def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     file = FILE.replace("acme", "a" * 64)
-    assert read_founders(file.replace("rita", "r" * 63))
-    assert answer(read_founders, file.replace("rita", "r" * 64)) == MALFORMED
+    assert read_initial_signers(file.replace("rita", "r" * 63))
+    assert answer(read_initial_signers, file.replace("rita", "r" * 64)) == MALFORMED
 
 
 @pytest.mark.parametrize(
@@ -85,4 +85,4 @@ def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: s
 def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:
     machines = "".join(f"machine{number} = []\n" for number in range(MAX_SIGNERS - 1))
     file = FILE.replace("[machines]\n", f"[machines]\n{machines}")
-    assert "at most 1,000 signers" in error_of(lambda: read_founders(file))
+    assert "at most 1,000 signers" in error_of(lambda: read_initial_signers(file))

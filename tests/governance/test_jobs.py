@@ -3,12 +3,12 @@
 
 import pytest
 
-from quorumseal.governance.key_share_holders import check_needed
+from quorumseal.governance.key_share_holders import check_share_threshold
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.policy_text.changes import change_text
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
 from tests.harness.documents import names
 from tests.harness.oidc_issuer import FakeOidcIssuer
@@ -43,7 +43,7 @@ def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
 def test_founders_read_the_job_and_the_accounts() -> None:
     first = first_proposal(WITH)
     assert first.root is not None
-    assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe(first.root, first.policy)}
+    assert {("CI job", JOB), ("CI account", ACCOUNT)} <= {*describe_policy(first.root, first.policy)}
 
 
 def test_a_new_job_or_account_weakens() -> None:
@@ -116,5 +116,7 @@ def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: st
 
 def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
     policy = first_proposal(WITH).policy
-    check_needed(names("alice carol"), 2, policy)
-    assert "ci cannot hold a key share" in error_of(lambda: check_needed(names("alice ci"), 2, policy))
+    check_share_threshold(names("alice carol"), 2, policy)
+    assert "ci cannot hold a key share" in error_of(
+        lambda: check_share_threshold(names("alice ci"), 2, policy)
+    )

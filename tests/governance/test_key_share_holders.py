@@ -7,15 +7,15 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.key_share_holders import agents_of, confirmation_text
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.key_share_holders import agents_of, share_confirmation_message
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.notices import notice_texts
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
@@ -27,7 +27,7 @@ LISTED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int = 2) -> KeyShareHolders:
     agents = agents_of(names(who), org.state.policy)
-    said = confirmation_text("acme", key("release").id, needed, agents, FIRST_HEAD)
+    said = share_confirmation_message("acme", key("release").id, needed, agents, FIRST_HEAD)
     signed = tuple(secret(f"{name}/witness").sign(said) for name in who.split())
     making = DkgAttestation(dealings=FIRST_HEAD, confirmations=signed)
     return KeyShareHolders(
@@ -38,7 +38,7 @@ def made_by(org: OrgFromPolicyFile, who: str = "alice carol rita", needed: int =
 def checked(
     org: OrgFromPolicyFile, *enrollments: Enrollment, listed: Any = LISTED, **wishes: Any
 ) -> Proposal:
-    config = replace(plan_of(org.state.root, org.state.policy), release_keys=listed)
+    config = replace(policy_config_of(org.state.root, org.state.policy), release_keys=listed)
     proposal = draft_change(config, PolicyEditOptions(**wishes), enrollments, org.memory, at=org.now)
     check_change(proposal, org.memory, at=org.now)
     return proposal
@@ -130,7 +130,7 @@ def test_holders_stay_with_their_key_and_go_with_it() -> None:
     org, holders = sharing()
     org.grant(renew=True)
     assert org.settings.holders == holders
-    assert "Key shares" in dict(describe(org.state.root, org.state.policy))
+    assert "Key shares" in dict(describe_policy(org.state.root, org.state.policy))
     assert "there is no threshold key" in review_text(reviewed(org, listed=()))
 
 

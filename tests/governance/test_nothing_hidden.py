@@ -10,12 +10,12 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.proposal_checks import check_change, check_founding
+from quorumseal.governance.proposal_checks import check_change, check_first_policy
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import expiry_text
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
@@ -91,10 +91,10 @@ def mutated(proposal: Proposal) -> Iterator[tuple[str, Proposal]]:
 def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
     def screen(proposal: Proposal) -> object:
         roots = [
-            check_founding(proposal, "acme", name, (key(name), key(f"{name}/witness")), at=START)
+            check_first_policy(proposal, "acme", name, (key(name), key(f"{name}/witness")), at=START)
             for name in ("alice", "ci")
         ]
-        return describe(roots[0], proposal.policy), expiry_text(proposal.policy.expires)
+        return describe_policy(roots[0], proposal.policy), expiry_text(proposal.policy.expires)
 
     honest, unseen, seen = screen(first_proposal()), set[str](), set[str]()
     for path, proposal in mutated(first_proposal()):

@@ -11,7 +11,7 @@ from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import key_text
-from quorumseal.policy_text.summary import describe, list_keys
+from quorumseal.policy_text.summary import describe_policy, list_keys
 from tests.governance.harness import FILE, first_proposal
 from tests.harness.documents import names, revoked_keys, signer
 from tests.harness.keys import key
@@ -156,7 +156,7 @@ def test_a_key_is_shown_with_its_kind_and_no_foreign_character() -> None:
 
 def test_keys_are_listed_with_their_owners() -> None:
     policy = replace(POLICY, release_keys=(SEAL,))
-    listed, described = dict(list_keys(policy, {key("bob").id}, {})), dict(describe(ROOT, policy))
+    listed, described = dict(list_keys(policy, {key("bob").id}, {})), dict(describe_policy(ROOT, policy))
     assert (listed["bob"], listed["bob's agent"]) == (
         f"{key_text(key('bob'))} (blocked)",
         key_text(key("bob/witness")),
@@ -168,7 +168,7 @@ def test_keys_are_listed_with_their_owners() -> None:
 def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
     sourced = first_proposal(f'{FILE}\n[sources]\nwidget = "github.com/acme/widget"').policy
     said = "widget must be built from github.com/acme/widget"
-    assert ("Source", f"{said}.") in describe(ROOT, sourced)
+    assert ("Source", f"{said}.") in describe_policy(ROOT, sourced)
     for old, new, mark in (POLICY, sourced, "·"), (sourced, POLICY, "!"):
         (line,) = lines(old, new)
         assert line.startswith(mark)
@@ -192,4 +192,4 @@ def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> 
     (change,) = compare_policies(ROOT, POLICY, ROOT, newer)
     assert (change.about, change.weakens) == ("settings", True)
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
-    assert {"Settings", "Deadline"} & dict(describe(ROOT, newer)).keys() == {"Settings"}
+    assert {"Settings", "Deadline"} & dict(describe_policy(ROOT, newer)).keys() == {"Settings"}

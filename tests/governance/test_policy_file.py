@@ -3,9 +3,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
+from quorumseal.governance.bootstrap import read_initial_signers, suggest_policy_file
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from tests.governance.harness import FILE, JOINED, error_of, first_proposal
@@ -32,7 +32,7 @@ def test_a_policy_that_is_written_and_read_again_has_the_same_bytes(old: str, ne
     file = FILE.replace(old, new).replace('["pat"]', '["pat", "p.t"]' if "p.t" in new else '["pat"]')
     first = first_proposal(file)
     assert first.root is not None
-    written = write_policy_config(plan_of(first.root, first.policy))
+    written = write_policy_config(policy_config_of(first.root, first.policy))
     assert draft(read_policy_config(written), keyring_of(first.policy), DraftBase(), at=START) == first
     assert "SHA256" not in written
     assert max(map(len, written.splitlines())) <= 80
@@ -44,7 +44,7 @@ def test_a_date_is_its_first_instant_and_none_is_a_year_from_now() -> None:
 
 
 def test_people_and_machines_are_invited_but_nobody_who_has_no_keys() -> None:
-    assert read_founders(FILE) == ("acme", JOINED)
+    assert read_initial_signers(FILE) == ("acme", JOINED)
 
 
 def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
@@ -131,10 +131,12 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
 )
 def test_a_mistake_gets_a_sentence_with_its_place(old: str, new: str, says: str) -> None:
     assert old in FILE
-    assert says in error_of(lambda: read_founders(FILE.replace(old, new)))
+    assert says in error_of(lambda: read_initial_signers(FILE.replace(old, new)))
 
 
 def test_a_large_team_names_as_many_witnesses_as_there_is_room_for() -> None:
     file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"staff"} for number in range(70)})
-    assert len(read_founders(file)[1]) == 70
-    assert "64 witnesses" in error_of(lambda: read_founders(file.replace("[witnesses]\n", "[witnesses]\n#")))
+    assert len(read_initial_signers(file)[1]) == 70
+    assert "64 witnesses" in error_of(
+        lambda: read_initial_signers(file.replace("[witnesses]\n", "[witnesses]\n#"))
+    )

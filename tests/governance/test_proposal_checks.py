@@ -7,8 +7,13 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.drafts import DraftBase, draft, keyring_of
-from quorumseal.governance.policy_config import plan_of
-from quorumseal.governance.proposal_checks import check_change, check_founding, check_since, check_sponsored
+from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.proposal_checks import (
+    check_change,
+    check_first_policy,
+    check_since,
+    check_sponsored,
+)
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
@@ -47,27 +52,34 @@ def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
 )
 def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
     assert FIRST.root is not None
-    hostile = draft(plan_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START)
-    assert says in error_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+    hostile = draft(
+        policy_config_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START
+    )
+    assert says in error_of(lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START))
 
 
 def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
     assert FIRST.root is not None
     listed = ReleaseKey(key=key("mallory"), products=names("widget"))
     hostile = draft(
-        replace(plan_of(FIRST.root, FIRST.policy), release_keys=(listed,)), KEYS, DraftBase(), at=START
+        replace(policy_config_of(FIRST.root, FIRST.policy), release_keys=(listed,)),
+        KEYS,
+        DraftBase(),
+        at=START,
     )
     assert "after the organization has been created" in error_of(
-        lambda: check_founding(hostile, "acme", "alice", OWN, at=START)
+        lambda: check_first_policy(hostile, "acme", "alice", OWN, at=START)
     )
 
 
 def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -> None:
-    assert check_founding(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
-    assert "does not create other" in error_of(lambda: check_founding(FIRST, "other", "alice", OWN, at=START))
+    assert check_first_policy(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
+    assert "does not create other" in error_of(
+        lambda: check_first_policy(FIRST, "other", "alice", OWN, at=START)
+    )
     for at in (START + 400 * DAY, START - 400 * DAY):
         assert "not within the next two years" in error_of(
-            partial(check_founding, FIRST, "acme", "alice", OWN, at=at)
+            partial(check_first_policy, FIRST, "acme", "alice", OWN, at=at)
         )
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config, write_release_key
@@ -17,7 +17,7 @@ from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.keys import key, secret
 
-PLAN = write_policy_config(plan_of(ROOT, POLICY))
+PLAN = write_policy_config(policy_config_of(ROOT, POLICY))
 
 
 def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:
@@ -27,7 +27,7 @@ def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKe
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     config = read_policy_config(
-        write_policy_config(plan_of(ROOT, replace(POLICY, release_keys=listing(label))))
+        write_policy_config(policy_config_of(ROOT, replace(POLICY, release_keys=listing(label))))
     )
     check_policy_config(config, is_first_policy=False)
     assert config.release_keys == listing(label)

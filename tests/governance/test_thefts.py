@@ -10,7 +10,7 @@ from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.facts import PolicyError
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
 from quorumseal.governance.review import ProposalReview, review_change
@@ -18,7 +18,7 @@ from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.policy_text.notices import notice_texts
-from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.policy_settings import unblocks_of
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
 from tests.harness.documents import DAY, HOUR, names, rejection
@@ -222,7 +222,7 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
     org.wait(DAY)
     online = load_policy_context(org.state, org.store, lambda _: size)
     proposal = draft_change(
-        plan_of(org.state.root, org.state.policy),
+        policy_config_of(org.state.root, org.state.policy),
         PolicyEditOptions(revoke=names("carol"), since=org.now),
         [],
         online,
@@ -245,9 +245,9 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
 
     def count_and_open(*arguments: Any) -> Any:
         opened.append(arguments)
-        return open_sighting(*arguments)
+        return open_cosignature(*arguments)
 
-    monkeypatch.setattr("quorumseal.governance.commit_times.open_sighting", count_and_open)
+    monkeypatch.setattr("quorumseal.governance.commit_times.open_cosignature", count_and_open)
     policy_context = org.memory
     assert (
         policy_context.head_before(theft, set())

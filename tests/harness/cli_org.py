@@ -13,7 +13,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.wire.transport import PublishedRelease
 from tests.harness.agents import AgentFactory, FakeTransport
 from tests.harness.documents import ARTIFACT, GOOD
@@ -37,7 +37,7 @@ class PublishingTransport(FakeTransport):
         self.org.submit(envelope)
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        bundle = self.org.bundle(load_case(self.org.store, request).request) if request else b""
+        bundle = self.org.bundle(load_ceremony(self.org.store, request).request) if request else b""
         honest = PublishedRelease(
             bundle_name="../evil", bundle=bundle, status=self.org.status_file(), places=()
         )
@@ -118,7 +118,7 @@ class CliOrg:
         return self.org.force_request(by, action, version, **changes)
 
     def cases(self, version: str = "1.0") -> list[CeremonyState]:
-        return cases_of(self.org.store, "widget", version)
+        return ceremonies_of(self.org.store, "widget", version)
 
     def signers(self, version: str = "1.0") -> list[str]:
         """Return who decided on the last request."""

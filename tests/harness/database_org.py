@@ -49,7 +49,9 @@ class DatabaseOrg(InMemoryOrg):
         self._started: list[Writer] = []
         self._writers: list[Writer] = []
         self.writer = self.start()
-        if error := self.writer.run(lambda batch: batch.step.adopt_policy(founding(**changes))).exception():
+        if error := self.writer.run(
+            lambda batch: batch.state_machine.adopt_policy(founding(**changes))
+        ).exception():
             self.stop()
             raise error
 
@@ -88,7 +90,7 @@ class DatabaseOrg(InMemoryOrg):
         return self.writer.head
 
     def submit(self, envelope: Envelope) -> Statement:
-        self.writer.run(lambda batch: batch.step.submit(envelope)).result()
+        self.writer.run(lambda batch: batch.state_machine.submit(envelope)).result()
         return super().submit(envelope)
 
     def wait(self, time: timedelta) -> None:
@@ -101,7 +103,7 @@ class DatabaseOrg(InMemoryOrg):
             super().look(each)
 
     def adopt(self, proposal: Proposal) -> None:
-        self.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
+        self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
         super().adopt(proposal)
 
     def pages(self) -> list[LogPage]:

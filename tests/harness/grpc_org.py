@@ -31,7 +31,7 @@ from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.notes import KeyBlock, RequestNotes
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.rules.state import LogState
-from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.errors import ERROR_TRAILER
 from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint
@@ -67,7 +67,7 @@ class GrpcOrg(ExitStack):
         self.callback(self.writer.close)
         if founded:
             self.writer.clock.record_agreement()
-            self.writer.run(lambda batch: batch.step.adopt_policy(founding(at=now()))).result()
+            self.writer.run(lambda batch: batch.state_machine.adopt_policy(founding(at=now()))).result()
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.api = ApiServer(
@@ -157,7 +157,7 @@ class GrpcOrg(ExitStack):
 
 
 def token_of(name: str, *, organisation: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:
-    return ((CALL_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
+    return ((AUTH_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
 
 
 def ask_raw(

@@ -23,7 +23,7 @@ from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.ceremony_state import CeremonyState, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import KeyBlock, RequestNotes, require_readable
@@ -281,7 +281,7 @@ class InMemoryOrg:
         return entry
 
     def case(self, asked: Request) -> CeremonyState:
-        return load_case(self.store, asked.digest)
+        return load_ceremony(self.store, asked.digest)
 
     def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
         _, nodes = Frontier().extend(

@@ -8,7 +8,7 @@ from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from tests.harness.documents import DAY
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
@@ -46,6 +46,6 @@ class OrgWithFindings(InMemoryOrg):
         return super().approve(asked, by, roles, checks, **{"notes": self.found(), **changes})
 
     def record(self, version: str = "1.0") -> ReleaseRecord:
-        cases = cases_of(self.store, "widget", version)
+        cases = ceremonies_of(self.store, "widget", version)
         at_hand = {each: self.attachments[each] for each in digests_to_read(cases) & self.attachments.keys()}
         return make_record(cases, self.state, self.store, at_hand, at=self.now)

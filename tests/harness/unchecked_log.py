@@ -12,7 +12,7 @@ from quorumseal.kernel.log_proofs import MAX_PROOFS, InclusionProof
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import RecentCeremony, Status, StatusFile
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.kernel.witness_state import PolicyEntryBody, WitnessState, append, open_ledger
+from quorumseal.kernel.witness_state import PolicyEntryBody, WitnessState, append, open_witness_state
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
@@ -150,7 +150,7 @@ class HonestWitness:
         return True
 
     def _read(self, log: UncheckedLog, at: datetime) -> WitnessState:
-        witness_state = self.ledger or open_ledger(log.entries[0], self._pinned, at=at)
+        witness_state = self.ledger or open_witness_state(log.entries[0], self._pinned, at=at)
         is_same_log = self.ledger is None or witness_state.checkpoint.origin == log.checkpoint.origin
         for entry in log.entries[witness_state.tree.size if is_same_log else 0 :]:
             witness_state = append(witness_state, entry, at=at)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorumseal.system.http_client import HttpClient, HttpRequestError, read_http_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
 
 _PATIENCE = 120
 
@@ -34,7 +34,7 @@ def _wait_for(host: str, process: "subprocess.Popen[bytes]", log: Path) -> None:
     end = time.monotonic() + _PATIENCE
     while process.poll() is None and time.monotonic() < end:
         try:
-            HttpClient(seconds=1).call("GET", read_http_address(f"http://{host}/v2/"), {})
+            HttpClient(seconds=1).call("GET", parse_http_url(f"http://{host}/v2/"), {})
         except HttpRequestError:
             time.sleep(0.02)
         else:

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from quorumseal.addon_api.delivery_state import DeliveryRecord, keep_delivered
+from quorumseal.addon_api.delivery_state import DeliveryRecord, store_delivered
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
@@ -98,7 +98,7 @@ def test_what_was_made_for_an_earlier_release_of_a_version_is_not_handed_out_wit
     asked = site.commit("1.0", site.push("1.0"))
     sign(site, asked, "release")
     for request, count in ((digest_of(b"the revoked one"), 0), (asked.digest, 1)):
-        keep_delivered(
+        store_delivered(
             site.host.put_value, "signatures", "widget@1.0", DeliveryRecord(request=request, edition="")
         )
         assert len(site.host.published(asked.digest).beside) == count
@@ -109,7 +109,7 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
 ) -> None:
     def list_keys(*keys: ReleaseKey) -> None:
         proposal = site.served.propose(release_keys=keys)
-        site.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
+        site.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
         site.served.witness()
 
     monkeypatch.setattr(publication, "MAX_SIGNATURE_WAIT_SECONDS", 0)

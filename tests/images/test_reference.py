@@ -23,7 +23,7 @@ DIGEST = "sha256:" + "a" * 64
 )
 def test_a_name_is_read_as_docker_reads_it(text: str, host: str, repository: str, wanted: str) -> None:
     found = read_reference(text)
-    assert (found.host, found.repository, found.wanted) == (host, repository, wanted)
+    assert (found.host, found.repository, found.tag_or_digest) == (host, repository, wanted)
     assert read_reference(str(found)) == found
 
 

@@ -117,5 +117,6 @@ def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(reg
     ]
     for modules in ((), ("no.such.module",), ("this",)):
         assert {
-            description.trouble and description.trouble.is_away for description in describe(wanted, modules)
+            description.trouble and description.trouble.is_unavailable
+            for description in describe(wanted, modules)
         } == {True}

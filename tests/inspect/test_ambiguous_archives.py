@@ -13,7 +13,7 @@ from quorumseal.record.findings import MAX_FINDING_CHARS
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.diff.html import draw_page
-from quorumseal_addons.inspect.diff.screen import draw_change
+from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
 from tests.inspect.archives import MANIFEST, deb, entry, tar, tgz, with_field, zipped
 from tests.inspect.raw_zip import Member, extra_field, write_zip, write_zip_with_two_directories
 from tests.inspect.test_diff import change_of
@@ -193,7 +193,7 @@ def test_a_change_of_mode_alone_is_shown_in_the_terminal_and_on_the_page(
 ) -> None:
     change = change_of(tmp_path, old, new, suffix)
     assert [file.summary for file in change.files] == ["mode changed"]
-    assert f"Mode changed from {modes}" in draw_change(change, OutputStyle(width=79))
+    assert f"Mode changed from {modes}" in draw_terminal_diff(change, OutputStyle(width=79))
     assert f"Mode changed from {modes}" in draw_page(change)
 
 

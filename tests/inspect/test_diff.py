@@ -23,7 +23,7 @@ from quorumseal_addons.inspect.diff.html import draw_page
 from quorumseal_addons.inspect.diff.lines import compare_texts
 from quorumseal_addons.inspect.diff.model import ChangedFile, ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import read_files
-from quorumseal_addons.inspect.diff.screen import draw_change
+from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
 from tests.inspect.archives import deb, entry, image, tar, tgz, with_field, zipped
 
 MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
@@ -53,7 +53,7 @@ def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> 
 def with_file(directory: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
     change = change_of(directory, npm(OLD), npm({**OLD, name: content}))
     (file,) = change.files
-    return file, draw_change(change, OutputStyle(width=79))
+    return file, draw_terminal_diff(change, OutputStyle(width=79))
 
 
 def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
@@ -183,7 +183,7 @@ def test_a_file_that_imitates_the_screen_stays_behind_the_fence(tmp_path: Path) 
 @pytest.mark.parametrize("padding", [" " * 900, "\t" * 900, "漢" * 900], ids=["spaces", "tabs", "wide"])
 def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str) -> None:
     change = change_of(tmp_path, npm(OLD), npm({**OLD, "a.js": f"ok(){padding}steal()\n"}))
-    lines = draw_change(change, OutputStyle(width=width)).splitlines()
+    lines = draw_terminal_diff(change, OutputStyle(width=width)).splitlines()
     assert max(map(columns, lines)) <= width
     assert "".join(line[4:] for line in lines if line.startswith("+")).endswith("steal()")
     assert "steal()" in draw_page(change)
@@ -240,7 +240,7 @@ def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
     assert change.mark is Severity.CRITICAL
-    assert "Cannot fully inspect the artifact" in draw_change(change, OutputStyle())
+    assert "Cannot fully inspect the artifact" in draw_terminal_diff(change, OutputStyle())
 
 
 def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:

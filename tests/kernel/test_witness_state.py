@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation, heads_of
-from quorumseal.kernel.witness_state import WitnessState, append, open_ledger
+from quorumseal.kernel.witness_state import WitnessState, append, open_witness_state
 from tests.harness.documents import DAY, START, PolicyFixture, log, revoked_keys
 from tests.harness.example_org import FIRST, FOUNDERS, ROOT
 from tests.harness.unchecked_log import UncheckedLog
@@ -38,7 +38,7 @@ def adoption(governance: PolicyFixture, *inherited: Outcome) -> Entry:
 
 
 def ledger_after(entries: Iterable[Entry], first: Entry = adoption(FIRST)) -> WitnessState:  # noqa: B008 - a value
-    witness_state = open_ledger(first, FIRST.root.digest, at=START)
+    witness_state = open_witness_state(first, FIRST.root.digest, at=START)
     for entry in entries:
         witness_state = append(witness_state, entry, at=entry.at)
     return witness_state
@@ -71,7 +71,7 @@ def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) 
     ],
 )
 def test_a_log_begins_with_a_policy_of_the_pinned_root(case: str, entry: Entry, expected: str) -> None:
-    assert answer(open_ledger, entry, FIRST.root.digest, at=START) == expected, case
+    assert answer(open_witness_state, entry, FIRST.root.digest, at=START) == expected, case
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from quorumseal.keys.sources import (
     create_key_file,
     find_own_keys,
     open_key,
-    open_plain_key,
+    open_unencrypted_key,
     read_public_key,
     resolve_source,
     unlock_key,
@@ -46,7 +46,7 @@ def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_
     assert code_of(lambda: create_key_file(str(tmp_path / "key"), None)) == "usage.file"
     assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.passphrase"
     assert [path.name for path in tmp_path.iterdir()] == ["key"]
-    assert open_plain_key(tmp_path / "key").public == first.public
+    assert open_unencrypted_key(tmp_path / "key").public == first.public
 
 
 @pytest.mark.parametrize("kind", ["ed25519", "ecdsa"])
@@ -70,14 +70,14 @@ def test_a_person_has_three_tries_and_a_file_has_one(tmp_path: Path, monkeypatch
     assert code_of(lambda: unlock_key(source, file)) == "key.exposed"
     file.chmod(0o600)
     assert unlock_key(source, file).public == read_public_key(source)
-    assert code_of(lambda: open_plain_key(Path(source))) == "key.unusable"
+    assert code_of(lambda: open_unencrypted_key(Path(source))) == "key.unusable"
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620])
 def test_a_key_that_others_can_reach_is_refused(tmp_path: Path, mode: int) -> None:
     create_key_file(str(tmp_path / "key"), None)
     (tmp_path / "key").chmod(mode)
-    assert code_of(lambda: open_plain_key(tmp_path / "key")) == "key.exposed"
+    assert code_of(lambda: open_unencrypted_key(tmp_path / "key")) == "key.exposed"
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from uuid import uuid4
 
 import pytest
 
-from quorumseal.addon_api.child_process import ask_child
+from quorumseal.addon_api.child_process import run_worker
 from quorumseal.errors import UserFacingError
 from quorumseal.keys import kms
 from quorumseal.keys.sources import open_key, read_public_key, resolve_source
@@ -176,5 +176,5 @@ def test_a_child_that_reads_hostile_bytes_gets_no_login(
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     for variable in "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET":
         monkeypatch.setenv(variable, TOKEN)
-    seen = ask_child("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
+    seen = run_worker("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
     assert ("PYTHONPATH" in seen, TOKEN in seen) == (True, False)

@@ -286,7 +286,10 @@ def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
     org.approve(org.approve(org.ask(), "bob/phone"), "carol")
     (request,) = org.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
-        assert request.as_found(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by == finders
+        assert (
+            request.without_passkey_signers(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by
+            == finders
+        )
 
 
 def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.notes import KeyBlock, attachments_of
 from signer_agent.agent import Agent
@@ -23,7 +23,7 @@ def send_future_rejection(laptop: Path, version: str, role: str) -> str | None:
         return Rejection(
             signer=agent.settings.name,
             signed_at=datetime(2999, 1, 1, tzinfo=UTC),
-            request=cases_of(agent.history, "widget", version)[-1].request.digest,
+            request=ceremonies_of(agent.history, "widget", version)[-1].request.digest,
             roles=frozenset({role}),
         )
 
@@ -34,7 +34,7 @@ def send_repeated_request(laptop: Path, version: str) -> str | None:
     """Repeat the first request for a version exactly, except for its policy and its date."""
 
     def draft(agent: Agent) -> Statement:
-        original = cases_of(agent.history, "widget", version)[0].request
+        original = ceremonies_of(agent.history, "widget", version)[0].request
         return replace(original, policy=agent.state.policy.digest, signed_at=now())
 
     return _send(laptop, draft)
@@ -60,7 +60,7 @@ def _send(laptop: Path, draft: Callable[[Agent], Statement]) -> str | None:
             agent.read_unconfirmed()
             statement = draft(agent)
             attachments = agent.attachments(attachments_of(statement))
-            agent.link.submit(sign_draft(agent, statement), [*attachments.values()])
+            agent.transport.submit(sign_draft(agent, statement), [*attachments.values()])
         except QuorumsealError as error:
             return error.code
     return None

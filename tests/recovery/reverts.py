@@ -20,7 +20,7 @@ from quorumseal.frozen import replace
 from quorumseal.governance import changes
 from quorumseal.governance.commit_times import CommitTimes
 from quorumseal.rules import index_keys, renewal, state
-from quorumseal.rules.ceremony_state import CeremonyState, load_case
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import listed_keys
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal
@@ -59,7 +59,7 @@ def trust_dates_in_the_log(patch: pytest.MonkeyPatch) -> None:
 
     def commits_before(self: CommitTimes, instant: datetime, _distrusted: Set[str]) -> set[str]:
         def is_earlier(commit: StoredEntry) -> bool:
-            ceremony = load_case(self._history, commit.entry.ceremony or "").ceremony
+            ceremony = load_ceremony(self._history, commit.entry.ceremony or "").ceremony
             statements = (ceremony.request, *(signed.decision for signed in ceremony.decisions))
             return max(commit.entry.at, *(statement.signed_at for statement in statements)) < instant
 
@@ -87,13 +87,13 @@ def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
 
 def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     """Any new policy ends all blocks. This design was rejected, and no version had it."""
-    fixed_adopted = state._adopted
+    fixed_adopted = state._stage_policy
 
     def adopted(*arguments: Any) -> state.StagedEntry:
         staged = fixed_adopted(*arguments)
         return replace(staged, state=replace(staged.state, blocked=frozenset()))
 
-    patch.setattr(state, "_adopted", adopted)
+    patch.setattr(state, "_stage_policy", adopted)
 
 
 def forget_absent_witnesses(patch: pytest.MonkeyPatch) -> None:

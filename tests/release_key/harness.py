@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal_addons.release_key.signatures import files_of, messages_of
-from quorumseal_addons.release_key.signing_host import answer, begin_memory
+from quorumseal_addons.release_key.signing_host import create_host_state, handle_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import START, names, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
@@ -31,13 +31,13 @@ class ReleaseKeyHarness:
         self.org = InMemoryOrg(at=at, release_keys=listing(label), rules=RULES, **changes)
         self.directory = directory
         self.key: PrivateKey = secret(label)
-        begin_memory(directory, self.org.trust)
+        create_host_state(directory, self.org.trust)
 
     def question(self, asked: Request) -> SignRequest:
         return SignRequest(bundle=self.org.bundle(asked), status=self.org.status_file())
 
     def sign(self, question: SignRequest) -> tuple[bytes, ...]:
-        return answer(question, self.directory, self.key, at=self.org.now).signatures
+        return handle_sign_request(question, self.directory, self.key, at=self.org.now).signatures
 
     def files(self, asked: Request) -> dict[str, bytes]:
         made = zip(messages_of("acme", asked, self.key.public), self.sign(self.question(asked)), strict=True)

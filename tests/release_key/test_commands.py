@@ -15,7 +15,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
@@ -29,7 +29,7 @@ from tests.keys import ssh
 from tests.release_key.harness import RULES
 
 CREATE = "release-key create --product widget --trust trust.json --json"
-PLAN = write_policy_config(plan_of(ROOT, replace(POLICY, rules=RULES)))
+PLAN = write_policy_config(policy_config_of(ROOT, replace(POLICY, rules=RULES)))
 MANUAL = Path(__file__).resolve().parents[2] / "docs/manuals/release-key.md"
 Run = Callable[..., CommandResult]
 

@@ -18,7 +18,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal_addons.release_key import delivery, service, signing_protocol
-from quorumseal_addons.release_key.signing_host import answer, begin_memory
+from quorumseal_addons.release_key.signing_host import create_host_state, handle_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
 from tests.harness.documents import DAY, revoked_keys, sign, with_digest
 from tests.harness.grpc_org import GrpcOrg, error_of, now
@@ -41,14 +41,14 @@ class Site:
         )
         self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
-        begin_memory(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
+        create_host_state(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
 
     def ask(self, _: Sequence[str], question: SignRequest) -> SignResponse:
-        return answer(question, self.directory, secret(self.key), at=now())
+        return handle_sign_request(question, self.directory, secret(self.key), at=now())
 
     def change(self, **changes: Any) -> None:
         proposal = self.served.propose(**changes)
-        self.served.writer.run(lambda batch: batch.step.adopt_policy(proposal)).result()
+        self.served.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
         self.served.witness()
 
     def release(self, by: str = "alice dan") -> Request:
@@ -80,7 +80,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     monkeypatch.setattr("coordinator.publication.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         site = Site(served, tmp_path)
-        monkeypatch.setattr(delivery, "ask", site.ask)
+        monkeypatch.setattr(delivery, "request_signatures", site.ask)
         site.change(release_keys=listing())
         yield site
 
@@ -148,7 +148,9 @@ def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
     site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
 ) -> None:
     monkeypatch.setattr(
-        delivery, "ask", lambda *asked: SignResponse(signatures=site.ask(*asked).signatures[cut])
+        delivery,
+        "request_signatures",
+        lambda *asked: SignResponse(signatures=site.ask(*asked).signatures[cut]),
     )
     site.release()
     assert site.work() == {}
@@ -191,7 +193,9 @@ def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
     if "sleep" in script:
         monkeypatch.setattr(signing_protocol, "MAX_SECONDS", 0.05)
     error = error_of(
-        partial(signing_protocol.ask, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x"))
+        partial(
+            signing_protocol.request_signatures, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x")
+        )
     )
     assert says in str(error)
     assert str(error).isprintable()

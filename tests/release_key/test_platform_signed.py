@@ -29,7 +29,7 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal_addons.release_key.platform_signing import archive, script, unpacker
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
 from quorumseal_addons.release_key.platform_signing.statement import write_statement
-from quorumseal_addons.release_key.signing_host import begin_memory, open_sign_request
+from quorumseal_addons.release_key.signing_host import create_host_state, open_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import MINUTE, names, need, revoked_keys, signer, subject
 from tests.harness.grpc_org import now
@@ -73,7 +73,7 @@ class Site:
 
     def pin_active_policy(self) -> None:
         """Put the signing host in the state that it has after the coordinator has sent the policy."""
-        begin_memory(Path(), replace(self.org.trust, oldest_policy=self.org.state.policy.digest))
+        create_host_state(Path(), replace(self.org.trust, oldest_policy=self.org.state.policy.digest))
 
     def write_script(self, body: str) -> None:
         Path("sign").write_text(f'#!/bin/sh\necho "$1" >>started\n{body}\n')

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from quorumseal.rules.calendar import BusinessCalendar, add_span, read_span, write_span
+from quorumseal.rules.calendar import BusinessCalendar, add_duration, read_duration, write_duration
 from tests.kernel.results import MALFORMED, OK, answer, reread
 
 BERLIN = ZoneInfo("Europe/Berlin")
@@ -18,14 +18,14 @@ BERLIN = ZoneInfo("Europe/Berlin")
     [("90s", "90s"), ("120s", "2m"), ("72h", "3d"), ("0d", "0s"), ("3bd", "3bd"), ("8bh", "8bh")],
 )
 def test_a_span_is_written_in_its_largest_unit(text: str, written: str) -> None:
-    assert write_span(read_span(text)) == written
+    assert write_duration(read_duration(text)) == written
 
 
 @pytest.mark.parametrize(
     "text", ["", "3", "-1d", "03d", "1.5h", "0bd", "3bm", "367d", "3d\n", "\u0663d", "9" * 30 + "s"]
 )
 def test_any_other_span_is_refused(text: str) -> None:
-    assert answer(read_span, text) == MALFORMED
+    assert answer(read_duration, text) == MALFORMED
 
 
 @pytest.mark.parametrize(
@@ -42,13 +42,15 @@ def test_any_other_span_is_refused(text: str) -> None:
 )
 def test_working_time_passes_only_while_people_work(start: str, span: str, end: str) -> None:
     starts, ends = (datetime.fromisoformat(text).replace(tzinfo=BERLIN) for text in (start, end))
-    assert add_span(starts, read_span(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
+    assert (
+        add_duration(starts, read_duration(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
+    )
 
 
 @pytest.mark.parametrize("span", ["300bd", "9999bh"])
 def test_working_time_is_looked_for_during_one_year(span: str) -> None:
     start = datetime(2027, 1, 4, tzinfo=UTC)
-    assert answer(add_span, start, read_span(span), BusinessCalendar(), UTC) == "request.working_time"
+    assert answer(add_duration, start, read_duration(span), BusinessCalendar(), UTC) == "request.working_time"
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.proposals import Enrollment, check_valid_successor, open_enrollment
@@ -103,5 +103,5 @@ def test_no_cosignature_counts_for_a_log_whose_key_cannot_sign_checkpoints() -> 
     org = InMemoryOrg()
     org.look("alice")
     cosigned = org.store.entries[-1].entry
-    assert open_sighting(cosigned, witnessed_log()).witness == "acme/alice"
-    assert answer(open_sighting, cosigned, witnessed_log(by="log/p256")) == "cosignature.unlisted"
+    assert open_cosignature(cosigned, witnessed_log()).witness == "acme/alice"
+    assert answer(open_cosignature, cosigned, witnessed_log(by="log/p256")) == "cosignature.unlisted"

@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.pending_approvers import find_passkey_link, who_is_asked
+from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
 from tests.harness.documents import need, rule, signer
 from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS, InMemoryOrg
 
@@ -31,7 +31,7 @@ def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
 ) -> None:
     org = org_of(engineers, turns)
     ceremony_state = org.case(org.approve(org.ask(), approved))
-    assert who_is_asked(ceremony_state, org.state) == set(asked.split())
+    assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
 
 
 def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:

@@ -7,12 +7,12 @@ from random import Random
 import pytest
 
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import labelled_cases
+from quorumseal.rules.ceremony_state import find_ceremonies
 from quorumseal.rules.notes import Extension
 from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
 from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK
@@ -60,11 +60,11 @@ def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(see
     assert read_snapshot(write_snapshot(org.state), org.store) == org.state
 
     org.look("alice")
-    released = labelled_cases(org.store, index_keys.released("widget"))
+    released = find_ceremonies(org.store, index_keys.released("widget"))
     assert released
     unrevoked = set()
     for ceremony_state in released:
-        condition = standing_of(ceremony_state, org.state, org.store, at=org.now).condition
+        condition = validity_of(ceremony_state, org.state, org.store, at=org.now).condition
         assert not ceremony_state.is_witnessed or (verdict(org, ceremony_state.request) == OK) == (
             condition is Validity.GOOD
         )

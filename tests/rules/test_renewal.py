@@ -11,7 +11,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.notes import Extension, RequestNotes
 from quorumseal.rules.policy_settings import SourceRepository
 from quorumseal.rules.renewal import find_backlog, find_interrupted, first_requested_at
@@ -55,7 +55,7 @@ def test_an_approval_survives_several_policy_changes_and_an_extension() -> None:
     third = org.resume(second)
     org.ask(version="2.0")
     assert backlog_of(org) == [[], [], ["alice"]]
-    cases = cases_of(org.store, "widget", "1.0")
+    cases = ceremonies_of(org.store, "widget", "1.0")
     assert first_requested_at(cases[-1], cases) == cases[0].chain[0].entry.at
     assert approves(org, third, "alice", "engineering", notes={"renews": original}) == OK
     assert backlog_of(org) == [[], [], []]

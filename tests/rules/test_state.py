@@ -13,7 +13,13 @@ from quorumseal.kernel.entries import Entry, EntryType, heads_of, read_entry
 from quorumseal.kernel.witness_state import PolicyEntryBody
 from quorumseal.proofs.strict_json.values import read_instant
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import EndReason, cases_of, load_case, newest_releases, resume_case
+from quorumseal.rules.ceremony_state import (
+    EndReason,
+    ceremonies_of,
+    load_ceremony,
+    newest_releases,
+    update_ceremony,
+)
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Extension, KeyBlock, Reminder, Unreadable
 from quorumseal.rules.policies import all_logs, all_policies, load_policy
@@ -108,7 +114,7 @@ def test_a_history_finds_releases_policies_and_logs() -> None:
         "2.0",
         "1.0",
     ]
-    assert [ceremony_state.request.action for ceremony_state in cases_of(store, "widget", "1.0")] == [
+    assert [ceremony_state.request.action for ceremony_state in ceremonies_of(store, "widget", "1.0")] == [
         "release",
         "revoke",
     ]
@@ -200,7 +206,7 @@ def test_a_vetoed_request_does_not_open_again() -> None:
 def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
     org = InMemoryOrg()
     asked = org.release()
-    whole = load_case(org.store, asked.digest)
+    whole = load_ceremony(org.store, asked.digest)
     for position in range(whole.chain[0].position + 1, org.state.size + 1):
-        earlier = load_case(org.store, asked.digest, before=position)
-        assert resume_case(org.store, earlier, position) == whole
+        earlier = load_ceremony(org.store, asked.digest, before=position)
+        assert update_ceremony(org.store, earlier, position) == whole

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import RequestNotes
-from quorumseal.rules.pending_approvers import who_could_veto, whose_turn
+from quorumseal.rules.pending_approvers import invited_approvers, who_could_veto
 from quorumseal.rules.state_machine import next_timer_at
 from quorumseal.rules.termination import find_end_reason
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, need, subject
@@ -143,12 +143,12 @@ def test_roles_are_invited_in_turn_but_in_an_emergency_all_at_once() -> None:
     org = org_with(turns=("absent", "engineering", "security"))
     asked, urgent = org.ask(), org.ask(action="break-glass", version="2")
     engineers, security = ("alice", "bob"), ("carol", "dan")
-    assert whose_turn(org.case(asked), org.state) == {"engineering": engineers, "security": ()}
-    assert whose_turn(org.case(urgent), org.state) == {"engineering": engineers, "security": security}
+    assert invited_approvers(org.case(asked), org.state) == {"engineering": engineers, "security": ()}
+    assert invited_approvers(org.case(urgent), org.state) == {"engineering": engineers, "security": security}
     org.approve(asked, "alice")
-    assert whose_turn(org.case(asked), org.state) == {"engineering": (), "security": security}
+    assert invited_approvers(org.case(asked), org.state) == {"engineering": (), "security": security}
     org.reject(asked, "rita")
-    assert whose_turn(org.case(asked), org.state) == {"engineering": (), "security": ()}
+    assert invited_approvers(org.case(asked), org.state) == {"engineering": (), "security": ()}
 
 
 def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
@@ -156,7 +156,7 @@ def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
     asked = org.approve(org.ask(), "dan")
     org.block("dan", "dan")
     org.block("carol", "carol")
-    assert whose_turn(org.case(asked), org.state)["security"] == ("dan",)
+    assert invited_approvers(org.case(asked), org.state)["security"] == ("dan",)
     org.wait(MINUTE)
     assert (approves(org, asked, "dan"), approves(org, asked, "dan/spare")) == ("key.blocked", OK)
 

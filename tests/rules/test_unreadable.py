@@ -18,7 +18,7 @@ from quorumseal.rules.notes import (
     Unreadable,
     attachments_of,
 )
-from quorumseal.rules.pending_approvers import whose_turn
+from quorumseal.rules.pending_approvers import invited_approvers
 from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, has_readable_settings, is_demo
 from quorumseal.rules.state import read_snapshot, write_snapshot
 from quorumseal.rules.termination import commits_at
@@ -84,7 +84,7 @@ def test_the_policy_does_not_change_under_unreadable_settings(org: InMemoryOrg) 
 
 def test_members_still_reject_block_hold_remind_and_cosign(org: InMemoryOrg) -> None:
     request = org.force_request(version="2.0")
-    assert whose_turn(org.case(request), org.state)["security"] == ("carol", "dan")
+    assert invited_approvers(org.case(request), org.state)["security"] == ("carol", "dan")
     org.declare(Reminder, "rita", request=request.digest)
     assert org.case(org.reject(request, "carol")).ending is EndReason.REJECTED
     org.block("dan", "alice bob")

@@ -7,7 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import open_status
-from quorumseal.rules.validity import Validity, open_whole_release, standing_of
+from quorumseal.rules.validity import Validity, validity_of, verify_whole_release
 from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
 from tests.kernel.results import OK, answer
@@ -27,7 +27,7 @@ NEW_LOG = "log.acme.example/2"
 
 def condition(org: InMemoryOrg, asked: Request) -> Validity:
     org.look("bob")
-    found = standing_of(org.case(asked), org.state, org.store, at=org.now).condition
+    found = validity_of(org.case(asked), org.state, org.store, at=org.now).condition
     assert verdict(org, asked) in CODES[found]
     return found
 
@@ -83,7 +83,7 @@ def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> N
         Validity.GOOD,
         Validity.GOOD,
     ]
-    assert standing_of(org.case(twin), org.state, org.store, at=org.now).until == hold.ceremony.until
+    assert validity_of(org.case(twin), org.state, org.store, at=org.now).until == hold.ceremony.until
 
 
 @pytest.mark.slow
@@ -134,7 +134,7 @@ def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
     org = InMemoryOrg()
     ceremony_state = org.case(org.release(witness=""))
     found = [
-        standing_of(ceremony_state, org.state, org.store, at=at).condition
+        validity_of(ceremony_state, org.state, org.store, at=at).condition
         for at in (org.now, ceremony_state.request.expires)
     ]
     assert found == [Validity.AWAITS_WITNESS, Validity.UNWITNESSED]
@@ -147,5 +147,5 @@ def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> 
     org.release(action="hold")
     org.look("bob")
     bundle, status = org.bundle(twin), open_status(org.status_file(), org.trust)
-    assert open_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
-    assert answer(open_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"
+    assert verify_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
+    assert answer(verify_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"

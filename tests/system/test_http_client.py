@@ -13,7 +13,7 @@ from threading import Event
 
 import pytest
 
-from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, read_http_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, parse_http_url
 from tests.harness.web import page, serving
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -110,7 +110,7 @@ def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPat
     monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
     monkeypatch.setenv("no_proxy", "elsewhere.example")
     with pytest.raises(HttpRequestError, match=r"not 127\.0\.0\.1"):
-        HttpClient(seconds=10, check_address=refuse_all).call("GET", read_http_address(f"https://{host}"), {})
+        HttpClient(seconds=10, check_address=refuse_all).call("GET", parse_http_url(f"https://{host}"), {})
 
 
 @pytest.mark.parametrize(
@@ -136,9 +136,7 @@ def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPat
 
 def test_a_call_carries_its_secrets_through_no_redirect() -> None:
     with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
-        response = HttpClient(seconds=10).call(
-            "GET", read_http_address(f"http://{host}"), {"Token": "hunter2"}
-        )
+        response = HttpClient(seconds=10).call("GET", parse_http_url(f"http://{host}"), {"Token": "hunter2"})
     assert (response.status, response.headers["location"]) == (307, "/elsewhere")
 
 
@@ -153,7 +151,7 @@ def test_a_call_carries_its_secrets_through_no_redirect() -> None:
 def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: str) -> None:
     client, max_bytes = (HttpClient(seconds=0.1), 0) if start == OK else (HttpClient(seconds=10), 10)
     with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match=why):
-        client.call("GET", read_http_address(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
+        client.call("GET", parse_http_url(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
 
 
 @pytest.mark.parametrize(
@@ -165,7 +163,7 @@ def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: st
     ],
 )
 def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -> None:
-    address = read_http_address(url)
+    address = parse_http_url(url)
     assert (address.host, address.port, address.target, address.authority) == parts
     assert "secret" not in repr(address)
 
@@ -183,4 +181,4 @@ def test_an_address_that_is_not_plain_http_is_refused_without_being_shown(url: s
         ValueError,
         match=r"^invalid URL: expected (a URL|http:// or https://|a host, .* password|ASCII .* fragment)$",
     ):
-        read_http_address(url)
+        parse_http_url(url)

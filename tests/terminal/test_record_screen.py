@@ -10,7 +10,7 @@ from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
 from quorumseal.terminal.formatting import count_text, names_text
-from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next, draw_record, draw_review
+from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next_steps, draw_record, draw_review
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import next_commands, verdict_line
 from quorumseal.terminal.times import duration_text
@@ -55,7 +55,7 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
     address = Finding(
         code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
     )
-    last = drawn(lambda screen: draw_next(screen, org.record(), CAROL))
+    last = drawn(lambda screen: draw_next_steps(screen, org.record(), CAROL))
     assert review(org, BUILT, address) + last == dedent("""\
         ○ widget 1.0 is waiting for you or dan. The deadline is in 2 days.
         ✗ This request has 2 warnings. Discuss them with the requester before you

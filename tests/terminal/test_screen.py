@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.layout import PLAIN_WIDTH, OutputStyle, align, columns, look_of, wrap
+from quorumseal.terminal.layout import PLAIN_WIDTH, OutputStyle, align, columns, detect_output_style, wrap
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import distance_text, time_text
 from tests.harness.documents import DAY, HOUR, MINUTE, START
@@ -67,7 +67,7 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
 def test_only_a_terminal_has_a_width_and_colors(
     stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
-    assert look_of(stream, environment) == look
+    assert detect_output_style(stream, environment) == look
 
 
 def test_times_are_shown_in_utc() -> None:

@@ -18,8 +18,8 @@ from quorumseal.addon_api.host import start_services
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.ceremony_state import load_case
-from quorumseal.system.http_client import read_http_address
+from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.system.http_client import parse_http_url
 from quorumseal_addons.timestamps import der
 from quorumseal_addons.timestamps.delivery import TimestampAuthority, make_files
 from quorumseal_addons.timestamps.rfc3161 import write_request
@@ -57,10 +57,10 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         stop.set()
         service.join()
         with host.log() as (_, history):
-            ceremony_state = load_case(history, asked.digest)
+            ceremony_state = load_ceremony(history, asked.digest)
         again = make_files(
             host,
-            TimestampAuthority(address=read_http_address(url), root=real.root.certificate),
+            TimestampAuthority(address=parse_http_url(url), root=real.root.certificate),
             ceremony_state,
         )
     assert again["commit.tsr"] == (web / ANSWER).read_bytes()
@@ -73,9 +73,7 @@ def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path)
     real = RealAuthority(tmp_path)
     real.lie = real.answer(write_request(b"commit", 1))
     with real.serving() as url, pytest.raises(UserFacingError, match="does not match the request"):
-        TimestampAuthority(address=read_http_address(url), root=real.root.certificate).fetch_response(
-            b"commit"
-        )
+        TimestampAuthority(address=parse_http_url(url), root=real.root.certificate).fetch_response(b"commit")
 
 
 @pytest.mark.slow

@@ -13,7 +13,12 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal_addons.timestamps import der
-from quorumseal_addons.timestamps.rfc3161 import MAX_RESPONSE_BYTES, load_root, open_answer, write_request
+from quorumseal_addons.timestamps.rfc3161 import (
+    MAX_RESPONSE_BYTES,
+    load_root,
+    open_timestamp_response,
+    write_request,
+)
 from tests.timestamps.authorities import (
     FakeAuthority,
     KeyAndCertificate,
@@ -53,7 +58,7 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
     """Return the verified time, or the error code."""
     answer = der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token)
     try:
-        return open_answer(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
+        return open_timestamp_response(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
     except UserFacingError as error:
         return error.code
 
@@ -61,9 +66,9 @@ def proved(world: Authorities, token: bytes, nonce: int | None = None) -> dateti
 def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
     real, before = RealAuthority(tmp_path, chain=True), datetime.now(UTC)
     answer = real.answer(write_request(MESSAGE, NONCE))
-    stamp = open_answer(answer, MESSAGE, real.root.certificate, nonce=NONCE)
+    stamp = open_timestamp_response(answer, MESSAGE, real.root.certificate, nonce=NONCE)
     assert before + timedelta(seconds=1) < stamp.latest < datetime.now(UTC) + timedelta(seconds=2)
-    assert open_answer(stamp.answer, MESSAGE, real.root.certificate) == stamp
+    assert open_timestamp_response(stamp.answer, MESSAGE, real.root.certificate) == stamp
 
 
 def test_path_may_lead_through_another_authority_whose_certificate_is_in_the_token(
@@ -243,7 +248,7 @@ def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
 def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
     question = write_request(MESSAGE, NONCE).replace(bytes.fromhex("0402010500"), bytes.fromhex("0402030500"))
     with pytest.raises(UserFacingError, match="rejected the request"):
-        open_answer(world.real.answer(question), MESSAGE, world.real.root.certificate)
+        open_timestamp_response(world.real.answer(question), MESSAGE, world.real.root.certificate)
 
 
 def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:

@@ -9,8 +9,8 @@ from quorumseal.error_messages import EXPLANATIONS, explain_to_member
 from quorumseal.errors import ExitCode, Fact, QuorumsealError, exit_code_of
 from quorumseal.wire.errors import (
     MAX_ERROR_BYTES,
-    PASSING_CODES,
-    may_refuse_with,
+    RETRYABLE_CODES,
+    is_allowed_error_code,
     read_error,
     write_error,
 )
@@ -60,7 +60,7 @@ def test_a_coordinator_cannot_say_what_only_the_callers_machine_finds_out(code: 
 
 
 def test_whatever_a_coordinator_says_is_a_error_and_shown_as_its_word() -> None:
-    codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and may_refuse_with(row[0])}
+    codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and is_allowed_error_code(row[0])}
     assert {exit_code_of(code) for code in codes} <= {ExitCode.REFUSED, ExitCode.CANNOT_TELL}
     for code in codes:
         said = str(explain_to_member(read_error(write_error(QuorumsealError(code)))))
@@ -74,7 +74,7 @@ def test_each_code_of_client_and_server_has_words() -> None:
     raised = re.compile(r'(?:require\(.*, |QuorumsealError\()"([a-z_]+\.[a-z_]+)"')
     codes = {code for path in files for code in raised.findall(path.read_text())}
     assert len(codes) > 25
-    assert codes - {row[0] for row in EXPLANATIONS} <= PASSING_CODES
+    assert codes - {row[0] for row in EXPLANATIONS} <= RETRYABLE_CODES
 
 
 def test_the_cause_chooses_the_words() -> None:

@@ -23,7 +23,7 @@ from types import NoneType
 from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, get_origin
 
 from quorumseal.errors import FormatError
-from quorumseal.frozen import Frozen, field_annotations, instant_text
+from quorumseal.frozen import Frozen, field_annotations, format_timestamp
 from quorumseal.proofs.strict_json import values
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
@@ -243,5 +243,5 @@ def _object_format(kind: type[JsonObject]) -> FieldFormat:
 _FORMATS: Final[dict[Any, FieldFormat]] = {
     str: text_format(str),
     bool: FieldFormat(FieldReader.flag),
-    datetime: text_format(values.read_instant, instant_text),
+    datetime: text_format(values.read_instant, format_timestamp),
 }

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from quorumseal.errors import FormatError, quoted
-from quorumseal.frozen import instant_text as instant_text
+from quorumseal.frozen import format_timestamp as format_timestamp
 
 _HASH: Final = re.compile(r"[0-9a-f]{64}")
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
@@ -73,7 +73,7 @@ def check_artifact_name(text: str) -> str:
 def read_instant(text: str) -> datetime:
     """Parse a timestamp, which must be in UTC with exactly three fractional digits."""
     with suppress(ValueError):
-        if _INSTANT.fullmatch(text) and instant_text(at := datetime.fromisoformat(text)) == text:
+        if _INSTANT.fullmatch(text) and format_timestamp(at := datetime.fromisoformat(text)) == text:
             return at
     raise FormatError(f"expected a timestamp such as 2026-11-20T14:07:00.000Z, got {quoted(text)}")
 

@@ -24,7 +24,7 @@ from quorumseal.rules.outcomes import outcome_of
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transfer_files import MAX_FORK_LEAVES, SplitViewProof, check_split_view_proof
+from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
 from quorumseal_addons.audit.log_verification.formatting import request_text
@@ -95,7 +95,7 @@ def _compare_checkpoint(
     past = tree.frontier(size)
     if note.startswith(Checkpoint(log.origin, size, past.root()).text.encode()):
         return True
-    leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_FORK_LEAVES)))
+    leaves = tuple(tree.node(0, index) for index in range(size, min(log.size, size + MAX_SPLIT_VIEW_LEAVES)))
     proof = SplitViewProof(smaller=note, larger=log.checkpoint, frontier=past.nodes, leaves=leaves)
     if not any(_record_split_view(audit, signed_log, proof) for signed_log in audit.replay.logs):
         says = f"Split view: two histories of {log.origin} were signed, but no shareable proof could be built"
@@ -150,7 +150,7 @@ def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     signed_at = status.signed_at - MAX_CLOCK_SKEW
     for ceremony_state in audit.ceremonies(index_keys.revocations()):
         outcome, commit = outcome_of(ceremony_state), ceremony_state.chain[-1].entry
-        is_active = outcome.revocation is not None and outcome.revocation.holds_at(status.signed_at)
+        is_active = outcome.revocation is not None and outcome.revocation.is_active_at(status.signed_at)
         if is_active and commit.at < signed_at and outcome not in status.revocations:
             yield request_text(ceremony_state.request)
     earlier = [policy.policy for policy in audit.policies() if policy.entry.at < signed_at]

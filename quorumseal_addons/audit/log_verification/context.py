@@ -14,7 +14,7 @@ from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.wire.transfer_files import SplitViewProof
@@ -165,5 +165,5 @@ class AuditContext:
             policy = next(
                 policy.policy for policy in self.policies() if policy.policy.digest == logged.entry.policy
             )
-            return open_sighting(logged.entry, policy.log).at
+            return open_cosignature(logged.entry, policy.log).at
         return None

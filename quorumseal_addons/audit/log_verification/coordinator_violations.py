@@ -19,7 +19,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.admission import check_admissible
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ending_of
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason, end_reason_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Unreadable, find_superseded, request_notes, statement_notes
 from quorumseal.rules.state import LogState
@@ -93,7 +93,7 @@ class ViolationDetector:
 
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
-        ceremony_state, recorded = before.open_ceremonies[entry.ceremony or ""], ending_of(entry)
+        ceremony_state, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
         if isinstance(ceremony_state.notes, Unreadable) and recorded in (
             EndReason.EXPIRED,
             EndReason.SUPERSEDED,

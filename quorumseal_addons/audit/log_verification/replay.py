@@ -29,9 +29,9 @@ from quorumseal.rules.notes import (
 from quorumseal.rules.policy_settings import unblocks_of
 from quorumseal.rules.state import LogState, StagedEntry, apply_note, stage_entry, start_log
 from quorumseal.rules.statements import open_declaration
-from quorumseal.terminal.screen import endless_meter
+from quorumseal.terminal.screen import open_ended_meter
 from quorumseal.wire.transfer_files import Item, SplitViewProof
-from quorumseal.wire.transport import LogPage, cut_pages
+from quorumseal.wire.transport import LogPage, split_into_pages
 from quorumseal_addons.audit.log_verification.coordinator_violations import ViolationDetector
 from quorumseal_addons.audit.log_verification.formatting import request_of
 from quorumseal_addons.audit.log_verification.temporary_store import (
@@ -86,7 +86,7 @@ class Replay:
         self.blocked_at: dict[str, datetime] = {}
         self.unblocked_at: dict[str, datetime] = {}
         self.size = 0
-        self._show_progress = endless_meter("Entries replayed")
+        self._show_progress = open_ended_meter("Entries replayed")
         try:
             for item in items:
                 self._read_item(item)
@@ -192,7 +192,7 @@ class Replay:
         """Yield all logs as pages whose boundaries depend only on the entries, so they are reproducible."""
         for log in self.logs:
             entries = self.store.entries(log.first, log.first + log.size)
-            yield from cut_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
+            yield from split_into_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
 
 
 def _index_keys_of(statement: Statement) -> list[AuditIndexKey]:

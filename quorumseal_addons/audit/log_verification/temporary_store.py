@@ -15,7 +15,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.strict_json.document import MAX_INTEGER
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, load_case, resume_case
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony, update_ceremony
 from quorumseal.rules.log_store import StoredEntry
 
 MAX_CACHED_BYTES: Final = 24 << 20
@@ -80,7 +80,9 @@ class TemporaryStore:
     def ceremony(self, request: str) -> CeremonyState:
         """Return the ceremony of the request with the given digest."""
         return (
-            resume_case(self, *self._ended[request]) if request in self._ended else load_case(self, request)
+            update_ceremony(self, *self._ended[request])
+            if request in self._ended
+            else load_ceremony(self, request)
         )
 
     def label(self, position: int, label: str) -> None:

@@ -11,10 +11,10 @@ from quorumseal.record.attachments import MISSING_FINDINGS, UNREADABLE_TEXT, Att
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, EndReason, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.rules.notes import Extension, Report, Unreadable
 from quorumseal.rules.policy_settings import settings_of
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -117,7 +117,7 @@ def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> da
     """Return when a break-glass release was ratified by a regular approval of the same version and files."""
     request, after = ceremony_state.request, ceremony_state.chain[-1].position
     for other in (
-        cases_of(audit.store, request.product, request.version) if ceremony_state.is_committed else ()
+        ceremonies_of(audit.store, request.product, request.version) if ceremony_state.is_committed else ()
     ):
         is_full = other.is_committed and other.request.action is Action.RELEASE
         if (
@@ -135,7 +135,7 @@ def _ratification_status(
     until = ceremony_state.ceremony.until or audit.at
     if ratified_at is not None:
         return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had expired"
-    if standing_of(ceremony_state, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
+    if validity_of(ceremony_state, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
         return Severity.WARNING, "later revoked"
     return (
         (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
@@ -191,7 +191,7 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
     rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
     for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
         objectors: set[str] = set()
-        for ceremony_state in cases_of(audit.store, product, version):
+        for ceremony_state in ceremonies_of(audit.store, product, version):
             if not ceremony_state.request.action.releases:
                 continue
             objectors |= ceremony_state.objectors

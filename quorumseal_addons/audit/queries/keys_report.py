@@ -19,7 +19,7 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.statements import read_statement
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -176,7 +176,7 @@ def _find_dependent_releases(
     for ceremony_state in audit.load(stored.entry.ceremony or "" for stored in commits):
         ceremony = ceremony_state.ceremony
         if ceremony_state.request.action.releases:
-            validity = standing_of(ceremony_state, audit.state, audit.store, at=audit.at)
+            validity = validity_of(ceremony_state, audit.state, audit.store, at=audit.at)
             witnesses = (
                 witness.key
                 for witness in ceremony.policy.log.witnesses
@@ -234,7 +234,7 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
             says += f": {request_text(ceremony_state.request)}"
         if ceremony_state is not None and ceremony_state.is_committed and logged in ceremony_state.chain:
             is_needed = not count(ceremony_state.ceremony, ceremony_state.ceremony.policy, {key}).is_approved
-            is_invalid = key in standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
+            is_invalid = key in validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
             says += ", which depends on this signature" if is_needed else ", which has a quorum without it"
             says += "; the key had already been stolen" if is_invalid else ""
         yield AuditRow(

@@ -16,9 +16,9 @@ from quorumseal.record.requests import RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
-from quorumseal.rules.validity import standing_of
+from quorumseal.rules.validity import validity_of
 from quorumseal.terminal.formatting import names_text
-from quorumseal.terminal.summary_line import Viewer, verdict_words
+from quorumseal.terminal.summary_line import Viewer, verdict_phrase
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import find_request, request_text, warnings_text
 from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
@@ -73,7 +73,7 @@ def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
 def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
     """Build the row for a release, with its status, requester, and approvers."""
     name, main = release_name(release.first_request), record.request(record.main)
-    severity, status = verdict_words(record, Viewer())
+    severity, status = verdict_phrase(record, Viewer())
     approvals = tuple(
         f"{role}: {', '.join(names)}" for role, names in _approvers_by_role(main, audit) if names
     )
@@ -106,7 +106,7 @@ def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tupl
         return [(role.role, [approval.who for approval in role.signed]) for role in request.seats]
     ceremony_state = audit.store.ceremony(request.digest)
     ceremony = ceremony_state.ceremony
-    void_keys = standing_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
+    void_keys = validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
     void = {decision.decision.signer for decision in ceremony.decisions if decision.key.id in void_keys}
     return [
         (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])

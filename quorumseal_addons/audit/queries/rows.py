@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Final, TypeAlias
 
-from quorumseal.frozen import Frozen, Plain, instant_text, plain
+from quorumseal.frozen import Frozen, Plain, format_timestamp, plain
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import visible
 
@@ -66,7 +66,7 @@ def _write_cell(cell: Cell) -> str:
         case bool():
             return "yes" if cell else "no"
         case datetime():
-            return instant_text(cell)
+            return format_timestamp(cell)
         case tuple():
             text = "; ".join(cell)
         case _:

@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attachments import MISSING_FINDINGS, NOT_FOUND_BY_ALL, AttachmentSet
+from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS, AttachmentSet
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.requests import SharedFinding, merge_findings
 from quorumseal.record.severity import Severity
@@ -77,7 +77,8 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
         if len(agents) == 1 or not (differing or unknown):
             continue
         is_unexpected = any(
-            shared.finding.is_warning and shared.finding.code not in NOT_FOUND_BY_ALL for shared in differing
+            shared.finding.is_warning and shared.finding.code not in REVIEWER_SPECIFIC_WARNINGS
+            for shared in differing
         )
         found = tuple(_quote(shared, "reported only by") for shared in differing)
         verb = "had" if differing else "may have had"

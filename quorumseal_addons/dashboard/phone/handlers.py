@@ -5,7 +5,7 @@ from typing import Annotated, Final, TypeAlias
 
 from quorumseal.addon_api.passkeys import PasskeyHost
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval
@@ -19,13 +19,13 @@ from quorumseal.record.record import digests_to_read
 from quorumseal.record.requests import record_requests
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.state import LogState, get_ceremony_state
 from quorumseal.rules.statements import find_decided_request
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.wire.messages import read_object
 
 NOT_ASKED: Final = "phone.not_asked"
@@ -73,7 +73,7 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
             for key in signer.keys
         )
         require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
-        ceremonies = cases_of(history, ceremony_state.request.product, ceremony_state.request.version)
+        ceremonies = ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())
         record = next(record for record in records if record.digest == request)
         signed = load_policy(history, ceremony_state.request.policy).signed
@@ -91,7 +91,7 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         "decisions": [*decisions],
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": status,
-        "until": instant_text(record.commits_at or record.deadline),
+        "until": format_timestamp(record.commits_at or record.deadline),
         "ratifies": record.ratifies,
         "missing": record.missing,
         "awaits": [*record.awaits],
@@ -164,5 +164,5 @@ def _final_status_of(
     if not ceremony_state.request.action.releases:
         return "stopping"
     return _STATUS_BY_VALIDITY.get(
-        standing_of(ceremony_state, state, history, at=host.now()).condition, "stopped"
+        validity_of(ceremony_state, state, history, at=host.now()).condition, "stopped"
     )

@@ -52,12 +52,12 @@ def compare_pages(host: AddOnHost) -> bool:
 
 
 def _check_page(page: str) -> None:
-    from quorumseal.system.http_client import HttpClient, HttpRequestError, read_http_address
+    from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
     from quorumseal_addons.dashboard.phone.page_file import is_our_page
 
     client, body = HttpClient(seconds=_MAX_SECONDS), bytearray()
     try:
-        with client.open("GET", read_http_address(f"{page}/"), {}) as (response, chunks):
+        with client.open("GET", parse_http_url(f"{page}/"), {}) as (response, chunks):
             for chunk in chunks:
                 body += chunk
                 if len(body) > _MAX_PAGE_BYTES:

@@ -10,7 +10,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from quorumseal.policy_text.formatting import format_log_verification_code
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
@@ -83,7 +83,7 @@ class PageHandlers:
             state = _CSV_STATES.get(row.badge.label, row.badge.label.lower())
             warnings = row.is_warned + row.more_warnings
             writer.writerow(
-                [instant_text(row.at), name, state, break_glass, " ".join(row.signed), warnings, minutes]
+                [format_timestamp(row.at), name, state, break_glass, " ".join(row.signed), warnings, minutes]
             )
         return _download(f"releases-{month.name}.csv", table.getvalue().encode())
 

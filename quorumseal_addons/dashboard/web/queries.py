@@ -17,7 +17,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import cases_of, newest_releases
+from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.state import LogState
 
@@ -71,7 +71,7 @@ class LogSnapshot:
     def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
         """Yield the record for each distinct pair of a product and a version that exists in the log."""
         for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
-            if ceremonies := cases_of(self.history, product, version):
+            if ceremonies := ceremonies_of(self.history, product, version):
                 attachments = self._host.attachments(digests_to_read(ceremonies))
                 yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 

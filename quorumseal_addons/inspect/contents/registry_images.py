@@ -54,7 +54,7 @@ def open_image(reference: ImageReference, allowlist: Allowlist | None, until: fl
     repository = Repository(
         reference, allowlist=allowlist, seconds=min(MAX_DESCRIPTION_SECONDS, until - time.monotonic())
     )
-    image = inspect_image(repository, reference.wanted)
+    image = inspect_image(repository, reference.tag_or_digest)
     return RegistryImage(
         repository=Repository(reference, allowlist=allowlist, seconds=until - time.monotonic()), image=image
     )

@@ -13,7 +13,7 @@ from math import ceil
 from typing import Final
 
 from quorumseal.record.findings import Finding
-from quorumseal.system.files import open_plain_file
+from quorumseal.system.files import open_regular_file
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
@@ -78,7 +78,7 @@ def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until
 
 def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
     load_decoders()
-    with open_plain_file(path) as artifact:
+    with open_regular_file(path) as artifact:
         descriptor = artifact.fileno()
         seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
         return run_sandboxed(

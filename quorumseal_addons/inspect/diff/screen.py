@@ -13,7 +13,7 @@ from quorumseal.addon_api.diffs import DiffFormat
 from quorumseal.frozen import plain
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.untrusted_text import as_name, visible
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 from quorumseal_addons.inspect.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
@@ -22,7 +22,7 @@ _COLORS: Final = {"+": "94", "-": "2"}
 """Added lines are blue instead of the usual green, because green is reserved for verified facts."""
 
 
-def draw_change(change: ReleaseDiff, style: OutputStyle) -> str:
+def draw_terminal_diff(change: ReleaseDiff, style: OutputStyle) -> str:
     """Return the terminal output for a diff: a summary, the warnings, and then each file."""
     text = StringIO()
     screen = Screen(text, style)
@@ -45,7 +45,7 @@ def draw_change(change: ReleaseDiff, style: OutputStyle) -> str:
 
 
 def _draw_name(screen: Screen, file: ChangedFile, style: OutputStyle) -> None:
-    name = ": ".join(map(as_name, file.name.split(": ", 1)))
+    name = ": ".join(map(quote_untrusted_name, file.name.split(": ", 1)))
     room = style.width - len(GAP) - columns(name) - len(file.summary)
     screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
 
@@ -63,4 +63,4 @@ def render_diff(change: ReleaseDiff, form: DiffFormat, style: OutputStyle) -> st
         from quorumseal_addons.inspect.diff.html import draw_page
 
         return draw_page(change)
-    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_change(change, style)
+    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_terminal_diff(change, style)

@@ -11,7 +11,7 @@ from typing import Final
 from quorumseal.errors import quoted
 from quorumseal.frozen import replace
 from quorumseal.terminal.formatting import count_text
-from quorumseal_addons.inspect.evidence.format_detection import read_form
+from quorumseal_addons.inspect.evidence.format_detection import parse_json_report
 from quorumseal_addons.inspect.evidence.json_reader import (
     JsonNode,
     UnreadableEvidenceError,
@@ -47,7 +47,7 @@ def read_attestation(document: JsonNode) -> EvidenceReport:
         except ValueError:
             raise UnreadableEvidenceError("the signed payload is not one base64-encoded statement") from None
         return replace(_read_statement(JsonNode(statement)), is_signed=True)
-    return _read_statement(document) if document.begins("_type", _STATEMENT) else read_form(document)
+    return _read_statement(document) if document.begins("_type", _STATEMENT) else parse_json_report(document)
 
 
 def _read_statement(statement: JsonNode) -> EvidenceReport:
@@ -62,7 +62,7 @@ def _read_statement(statement: JsonNode) -> EvidenceReport:
         report = _read_summary(predicate)
     else:
         scanned = predicate.part("scanner")  # cosign wraps the scanner's report in a format of its own.
-        report = read_form(scanned.part("result") if "result" in scanned else predicate)
+        report = parse_json_report(scanned.part("result") if "result" in scanned else predicate)
     subjects = [_read_subject(subject.part("digest")) for subject in statement.parts("subject")]
     return replace(report, about=frozenset[str]().union(*subjects) or report.about)
 

@@ -24,7 +24,7 @@ _FORMATS: Final[tuple[tuple[Callable[[JsonNode], bool], Callable[[JsonNode], Evi
 )
 
 
-def read_form(document: JsonNode) -> EvidenceReport:
+def parse_json_report(document: JsonNode) -> EvidenceReport:
     """Parse a report with the matching parser. A document that matches several formats is rejected."""
     readers = [read for is_form, read in _FORMATS if is_form(document)]
     if len(readers) > 1:

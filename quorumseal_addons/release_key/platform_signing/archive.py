@@ -17,7 +17,7 @@ from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing import unpacker
 
 MAX_FILE_BYTES: Final = 16 << 30
@@ -46,9 +46,9 @@ class ArchiveReader:
         except FormatError:
             raise invalid_archive_error(_BROKEN) from None
         if not isinstance(size, int) or size < 0:
-            raise invalid_archive_error(f"{as_name(name)} is a link or is not a regular file")
+            raise invalid_archive_error(f"{quote_untrusted_name(name)} is a link or is not a regular file")
         if size > max_bytes:
-            raise invalid_archive_error(f"{as_name(name)} is larger than {max_bytes:,} bytes")
+            raise invalid_archive_error(f"{quote_untrusted_name(name)} is larger than {max_bytes:,} bytes")
         return name, self._read(size)
 
     def read_document(self) -> bytes:

@@ -10,7 +10,7 @@ from typing import IO, Final
 
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 
 LOG_NAME: Final = "signed.log"
 MAX_SECONDS: Final = 600.0
@@ -40,9 +40,11 @@ def run_script(script: Path, argument: str, name: str, request: Request, log: IO
         raise script_failure(f"could not be started: {error.strerror}") from None
     try:
         if code := child.wait(MAX_SECONDS):
-            raise script_failure(f"failed with exit code {code} for {as_name(name)}")
+            raise script_failure(f"failed with exit code {code} for {quote_untrusted_name(name)}")
     except TimeoutExpired:
-        raise script_failure(f"took over {MAX_SECONDS:.0f} seconds for {as_name(name)}") from None
+        raise script_failure(
+            f"took over {MAX_SECONDS:.0f} seconds for {quote_untrusted_name(name)}"
+        ) from None
     finally:
         # Kill any remaining child processes, so that nothing continues to sign or to modify the files.
         with suppress(ProcessLookupError, PermissionError):

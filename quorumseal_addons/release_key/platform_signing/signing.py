@@ -22,7 +22,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.images import digest_text, files_in, images_in
 from quorumseal.terminal.screen import no_progress
-from quorumseal.terminal.untrusted_text import as_name
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.archive import (
     MAX_FILE_BYTES,
     ArchiveReader,
@@ -66,7 +66,7 @@ def sign_platform_files(
         require(
             all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images), "sign.image"
         )
-        copies = _take_approved(incoming, request, Path(scratch))
+        copies = _extract_approved_files(incoming, request, Path(scratch))
         # Verify again, because a caller could delay the upload until after the release has been revoked.
         open_sign_request(sign_request, directory, key.public, at=clock())
 
@@ -93,7 +93,7 @@ def sign_platform_files(
     return request, shipped
 
 
-def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
+def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
     """Extract each approved file into its own directory, and return the paths by artifact name.
 
     Raises:
@@ -105,7 +105,7 @@ def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> 
         name, chunks = found
         if name not in approved or name in copies:
             raise invalid_archive_error(
-                f"{as_name(name)} is not part of {release}, or is in the archive twice"
+                f"{quote_untrusted_name(name)} is not part of {release}, or is in the archive twice"
             )
         copies[name] = scratch / str(len(copies)) / re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
         copies[name].parent.mkdir()
@@ -114,10 +114,12 @@ def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> 
             copy.seek(0)
             if hashlib.file_digest(copy, "sha256").digest() != approved[name]:
                 raise invalid_archive_error(
-                    f"{as_name(name)} does not match the approved file", "artifact.other"
+                    f"{quote_untrusted_name(name)} does not match the approved file", "artifact.other"
                 )
     if missing := approved.keys() - copies.keys():
-        raise invalid_archive_error(f"{as_name(min(missing))} of {release} is missing from the archive")
+        raise invalid_archive_error(
+            f"{quote_untrusted_name(min(missing))} of {release} is missing from the archive"
+        )
     return copies
 
 

@@ -11,7 +11,7 @@ from quorumseal.kernel.documents import (
     MAX_DOCUMENT_BYTES,
     Predicate,
     Subject,
-    check_spelling,
+    check_canonical,
     read_payload_about,
     write_payload,
 )
@@ -50,7 +50,7 @@ def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tu
     request = release.commit.ceremony.request
     keys = [key.key for key in release.newest_policy.release_keys if request.product in key.products]
     envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
-    check_spelling(envelope.to_json(), data)
+    check_canonical(envelope.to_json(), data)
     key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)
     if key is None:
         reason = f"no release key for {request.product} has signed the statement about platform-signed files"

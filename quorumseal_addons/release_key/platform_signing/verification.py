@@ -5,10 +5,15 @@ import os
 from collections.abc import Sequence
 
 from quorumseal.artifacts.digests import find_files, hash_files
-from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX, SUFFIX, find_copies
+from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX, SUFFIX, find_platform_signing_statements
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext
-from quorumseal.consumer.verification import VerificationResult, VerifyOptions, directory_of, judge
+from quorumseal.consumer.verification import (
+    VerificationResult,
+    VerifyOptions,
+    directory_of,
+    verify_hashed_files,
+)
 from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import match_files
@@ -19,7 +24,7 @@ from quorumseal.terminal.screen import Progress
 from quorumseal_addons.release_key.platform_signing.statement import open_statement
 
 
-def judge_copies(
+def verify_platform_signed_files(
     paths: Sequence[str],
     named: Sequence[str],
     trust_context: TrustContext,
@@ -35,7 +40,7 @@ def judge_copies(
     with explaining(organisation=trust_context.trust.organisation):
         statement = _find_statement(paths[0], options.bundle)
     bundle = options.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
-    verified = judge((), "", trust_context, replace(options, bundle=bundle), needs_files=False)
+    verified = verify_hashed_files((), "", trust_context, replace(options, bundle=bundle), needs_files=False)
     request = verified.request
     with explaining(organisation=trust_context.trust.organisation, document=statement, kind="a statement"):
         key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
@@ -52,7 +57,7 @@ def _find_statement(path: str, bundle: str | None) -> str:
     found = (
         [bundle.removesuffix(SUFFIX) + COPIES_SUFFIX]
         if bundle
-        else find_copies(path) or find_copies(directory_of(path))
+        else find_platform_signing_statements(path) or find_platform_signing_statements(directory_of(path))
     )
     require(len(found) <= 1, "usage.bundles")
     if not any(map(os.path.lexists, found)):

@@ -13,18 +13,22 @@ from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
-from quorumseal.governance.key_share_holders import agents_of, check_needed
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.key_share_holders import agents_of, check_share_threshold
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import all_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import require_readable
-from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_NEEDED_HOLDERS, DkgAttestation, KeyShareHolders
+from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, DkgAttestation, KeyShareHolders
 from quorumseal.terminal.screen import Screen
-from quorumseal_addons.release_key.threshold.dkg import ThresholdKey, read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import ThresholdKey, read_threshold_key
 from quorumseal_addons.release_key.threshold.long_polling import HolderFailure, HoldersMissingError
-from quorumseal_addons.release_key.threshold.protocol import ORDERING, KeyGenerationRequest, write_message
+from quorumseal_addons.release_key.threshold.protocol import (
+    KEY_GENERATION_RPC,
+    KeyGenerationRequest,
+    write_message,
+)
 
 MAX_WAIT_SECONDS: Final = 150.0
 """How long to wait for the holders, which leaves time to ask a colleague to start their agent."""
@@ -64,7 +68,10 @@ def create_threshold_key(options: HolderOptions, products: frozenset[str]) -> No
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
     with open_host(options) as host:
         with host.log() as (state, _):
-            config, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
+            config, former = (
+                policy_config_of(state.root, state.policy),
+                require_readable(state.settings).holders,
+            )
         check_holder_options(names, needed, one_administrator, state.policy)
         if host.name not in config.root:
             reason = "Only a policy administrator can propose a release key"
@@ -91,7 +98,7 @@ def check_holder_options(
     names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy
 ) -> None:
     """Check that the requested holders and threshold are valid under ``policy``."""
-    if not MIN_NEEDED_HOLDERS <= needed <= len(names) <= MAX_HOLDERS:
+    if not MIN_KEY_THRESHOLD <= needed <= len(names) <= MAX_HOLDERS:
         reason = f"A threshold key needs 2 to {MAX_HOLDERS} holders, and a threshold from 2 to their number"
         raise UserFacingError("usage.arguments", reason, "For example: --holders alice,bob,cy --threshold 2")
     if without := names - {key.name for key in agents_of(names, policy)}:
@@ -100,7 +107,7 @@ def check_holder_options(
     if others := one_administrator - names:
         reason = f"--one-administrator lists {all_of(others)}, but --holders does not"
         raise UserFacingError("usage.arguments", reason, "List only key share holders in that option.")
-    check_needed(names, needed, policy)
+    check_share_threshold(names, needed, policy)
 
 
 def _products_of(key: str, policy: Policy) -> frozenset[str]:
@@ -118,8 +125,8 @@ def _request_key(host: AgentHost, request: KeyGenerationRequest) -> ThresholdKey
     while True:
         faults = {}
         try:
-            if response := host.call(ORDERING, write_message(request), wait_seconds=_CALL_SECONDS):
-                return read_shared_key(response)
+            if response := host.call(KEY_GENERATION_RPC, write_message(request), wait_seconds=_CALL_SECONDS):
+                return read_threshold_key(response)
         except QuorumsealError as error:
             if error.code != "add_on.holders":
                 raise

@@ -18,7 +18,7 @@ from nacl import bindings
 from nacl.exceptions import CryptoError
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.key_share_holders import confirmation_text
+from quorumseal.governance.key_share_holders import share_confirmation_message
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
 from quorumseal.proofs.strict_json.document import JsonValue, read_json, write_json
@@ -159,7 +159,7 @@ class ThresholdKey(JsonObject):
             for participant in params.holders
         ]
         key = Key.of(self.public_key).id
-        return confirmation_text(params.organisation, key, params.needed, agents, self.digest)
+        return share_confirmation_message(params.organisation, key, params.needed, agents, self.digest)
 
     def public_share(self, name: str) -> bytes:
         """Return the public counterpart of a holder's share, which verifies their signature shares."""
@@ -186,7 +186,7 @@ class ThresholdKey(JsonObject):
 
 
 @lru_cache(maxsize=2)
-def read_shared_key(data: bytes) -> ThresholdKey:
+def read_threshold_key(data: bytes) -> ThresholdKey:
     """Parse the public record of a threshold key, without verifying its contributions or confirmations."""
     fields = FieldReader(read_json(data))
     record = ThresholdKey.read(fields)
@@ -201,7 +201,7 @@ def deal_new_secret(
     return _deal(params, dealer, agent, randomness, reduce_scalar(randomness(64)))
 
 
-def hand_on(
+def deal_existing_share(
     old: ThresholdKey,
     params: DkgParams,
     dealer: str,
@@ -256,7 +256,9 @@ def _context_of(params: DkgParams, dealer: str) -> bytes:
     )
 
 
-def check_dealing(params: DkgParams, contribution: DkgContribution, old: ThresholdKey | None = None) -> None:
+def check_contribution(
+    params: DkgParams, contribution: DkgContribution, old: ThresholdKey | None = None
+) -> None:
     """Run the checks on a DKG contribution that require no secret, and raise an error if any check fails.
 
     Args:
@@ -285,11 +287,11 @@ def check_dealing(params: DkgParams, contribution: DkgContribution, old: Thresho
             raise ThresholdKeyError(f"{contribution.dealer} reshared a secret that is not their key share")
 
 
-def find_wrong_dealers(record: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
+def find_dishonest_dealers(record: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
     """Yield the dealers whose contribution is invalid, or who sent an invalid share to holder ``name``."""
     for contribution in record.dealings:
         try:
-            check_dealing(record.plan, contribution)
+            check_contribution(record.plan, contribution)
             share = _decrypt_share(record.plan, contribution, name, agent)
             if multiply_base(share) != evaluate_public(contribution.commitments, record.plan.number_of(name)):
                 yield contribution.dealer

@@ -15,7 +15,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,
     Participant,
     ThresholdKey,
-    check_dealing,
+    check_contribution,
 )
 from quorumseal_addons.release_key.threshold.long_polling import (
     HolderFailure,
@@ -121,7 +121,7 @@ def _find_contribution(
     if contribution is None or contribution.dealer != dealer:
         return None
     try:
-        check_dealing(params, contribution, old)
+        check_contribution(params, contribution, old)
     except QuorumsealError:
         return None
     return contribution

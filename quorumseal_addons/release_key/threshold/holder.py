@@ -15,12 +15,12 @@ from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState, find_witnessed_status
-from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
@@ -28,9 +28,9 @@ from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,
     Participant,
     ThresholdKey,
+    deal_existing_share,
     deal_new_secret,
-    find_wrong_dealers,
-    hand_on,
+    find_dishonest_dealers,
     open_share,
 )
 from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
@@ -76,7 +76,7 @@ class KeyShareHolder:
         self._nonces: tuple[Nonces, datetime] | None = None
         self._load_share(self._storage.find_key())
 
-    def make_call(self, response: HolderResponse | None) -> HolderPoll:
+    def next_poll(self, response: HolderResponse | None) -> HolderPoll:
         """Return the next poll for the coordinator, with a fresh nonce commitment if this agent has a share.
 
         Args:
@@ -107,7 +107,7 @@ class KeyShareHolder:
                 return HolderResponse(dealing=deal_new_secret(params, self._me.name, self._key, os.urandom))
             if self._record and self._agrees(params, state.policy):
                 return HolderResponse(
-                    dealing=hand_on(self._record, params, self._me.name, self._key, os.urandom)
+                    dealing=deal_existing_share(self._record, params, self._me.name, self._key, os.urandom)
                 )
         raise ThresholdKeyError("this agent has no key share, or you have not agreed to reshare the key")
 
@@ -125,7 +125,7 @@ class KeyShareHolder:
         _check_params(record.plan, state)
         if self._me not in record.plan.holders:
             raise ThresholdKeyError("this agent is not a holder of that key")
-        if wrong := tuple(find_wrong_dealers(record, self._me.name, self._key)):
+        if wrong := tuple(find_dishonest_dealers(record, self._me.name, self._key)):
             return HolderResponse(wrong_dealers=wrong)
         if record.plan.old_holders and not is_in_use(record, state.policy):
             raise ThresholdKeyError("the reshared key is not the release key in the policy")
@@ -145,10 +145,10 @@ class KeyShareHolder:
             if (
                 self._me in received.plan.holders
             ):  # In this case, the agent itself confirmed the record earlier.
-                self._storage.keep(received)
+                self._storage.save_key(received)
                 self._load_share(received)
             elif own_record and is_newer(received, own_record, policies):
-                self._storage.forget()
+                self._storage.delete_key()
                 self._load_share(None)
         return HolderResponse()
 
@@ -164,10 +164,10 @@ class KeyShareHolder:
         if not timedelta(0) <= at - since <= MAX_NONCE_AGE:
             raise ThresholdKeyError("the nonces for this request have expired, or the clock has changed")
         _check_signers(request, record, state)
-        ceremony_state = load_case(history, request.request)
+        ceremony_state = load_ceremony(history, request.request)
         if (
             not ceremony_state.is_committed
-            or standing_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
+            or validity_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
         ):
             raise ThresholdKeyError("the release is not valid according to this computer's copy of the log")
         check_may_sign(record.public_key, ceremony_state.ceremony, state.policy)

@@ -20,7 +20,12 @@ from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import (
+    DkgParams,
+    Participant,
+    ThresholdKey,
+    read_threshold_key,
+)
 from quorumseal_addons.release_key.threshold.dkg_orchestration import make_key, reshare_key
 from quorumseal_addons.release_key.threshold.long_polling import (
     HolderFailure,
@@ -29,8 +34,8 @@ from quorumseal_addons.release_key.threshold.long_polling import (
     holders_error,
 )
 from quorumseal_addons.release_key.threshold.protocol import (
-    HOLDING,
-    ORDERING,
+    HOLDER_POLL_RPC,
+    KEY_GENERATION_RPC,
     HolderRequest,
     KeyGenerationRequest,
     StoredThresholdKey,
@@ -68,8 +73,8 @@ class ThresholdKeyManager:
         self._compared: dict[Participant, tuple[object, float]] = {}
         self._failed_holders = set[Participant]()
         self._reshare_at = self._retry_failed_at = 0.0
-        host.answer_calls(HOLDING, self._polls.enter)
-        host.answer_calls(ORDERING, self._queue_key_request)
+        host.answer_calls(HOLDER_POLL_RPC, self._polls.enter)
+        host.answer_calls(KEY_GENERATION_RPC, self._queue_key_request)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -79,12 +84,12 @@ class ThresholdKeyManager:
         def keep() -> None:
             while not stop.is_set():
                 self._has_work.clear()
-                with reporting(self._host, HOLDING):
+                with reporting(self._host, HOLDER_POLL_RPC):
                     self.work()
                 if not self._pending and not stop.is_set():
                     self._has_work.wait(WAIT_SECONDS)
 
-        thread = threading.Thread(target=keep, name=HOLDING, daemon=True)
+        thread = threading.Thread(target=keep, name=HOLDER_POLL_RPC, daemon=True)
         thread.start()
         try:
             yield
@@ -103,11 +108,11 @@ class ThresholdKeyManager:
         with self._host.log() as (state, _):
             holders = None if isinstance(state.settings, Unreadable) else state.settings.holders
         if holders is None:
-            self._host.report(HOLDING, _RESHARE_REPORT, None)
+            self._host.report(HOLDER_POLL_RPC, _RESHARE_REPORT, None)
             return
         self._sync_records(state.policy, holders.key, holders.names)
         if time.monotonic() >= self._reshare_at and (old := self._find_key(holders.key)):
-            with reporting(self._host, HOLDING, _RESHARE_REPORT):
+            with reporting(self._host, HOLDER_POLL_RPC, _RESHARE_REPORT):
                 if not matches_policy(old.plan, state.policy):
                     self._reshare_at = time.monotonic() + RETRY_SECONDS
                     params = _new_params(state, holders.names, holders.needed)
@@ -139,10 +144,10 @@ class ThresholdKeyManager:
         signatures = {message: key.sign(message) for message in messages}
         for holder in (key.honest | (self._failed_holders - {*candidates})) - key.faults.keys():
             self._failed_holders.discard(holder)
-            self._host.report(HOLDING, holder.name, None)
+            self._host.report(HOLDER_POLL_RPC, holder.name, None)
         for holder, fault in key.faults.items():
             self._failed_holders.add(holder)
-            with reporting(self._host, HOLDING, holder.name):
+            with reporting(self._host, HOLDER_POLL_RPC, holder.name):
                 raise holders_error({holder: fault})
         return signatures
 
@@ -169,12 +174,12 @@ class ThresholdKeyManager:
     def _forget_unused(self, administrator: str, newest: str) -> None:
         with self._host.log() as (_, history):
             used = {key.key.id for logged in all_policies(history) for key in logged.policy.release_keys}
-        before = (self._host.get_value(HOLDING, f"made for {administrator}") or b"").decode().split()
+        before = (self._host.get_value(HOLDER_POLL_RPC, f"made for {administrator}") or b"").decode().split()
         unused = [key_id for key_id in (*before, newest) if key_id not in used]
         for key_id in unused[:-MAX_UNUSED_KEYS]:
-            self._host.put_value(HOLDING, key_id, None)
+            self._host.put_value(HOLDER_POLL_RPC, key_id, None)
         self._host.put_value(
-            HOLDING, f"made for {administrator}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode()
+            HOLDER_POLL_RPC, f"made for {administrator}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode()
         )
 
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
@@ -211,11 +216,11 @@ class ThresholdKeyManager:
         return current is None or is_newer(received, current, policies)
 
     def _find_key(self, key: str) -> ThresholdKey | None:
-        stored = self._host.get_value(HOLDING, key)
-        return None if stored is None else read_shared_key(stored)
+        stored = self._host.get_value(HOLDER_POLL_RPC, key)
+        return None if stored is None else read_threshold_key(stored)
 
     def _store(self, record: ThresholdKey) -> None:
-        self._host.put_value(HOLDING, Key.of(record.public_key).id, write_message(record))
+        self._host.put_value(HOLDER_POLL_RPC, Key.of(record.public_key).id, write_message(record))
 
 
 def _new_params(state: LogState, names: Collection[str], needed: int) -> DkgParams:

@@ -5,12 +5,12 @@ from typing import Annotated, Final, TypeAlias
 
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
-from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_NEEDED_HOLDERS, Confirmation
+from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, Confirmation
 from quorumseal_addons.release_key.threshold.dkg import DkgContribution, DkgParams, ThresholdKey
 
-HOLDING: Final = "key-shares"
+HOLDER_POLL_RPC: Final = "key-shares"
 """The name of the add-on RPC that carries a ``HolderPoll``."""
-ORDERING: Final = "new-key-shares"
+KEY_GENERATION_RPC: Final = "new-key-shares"
 """The name of the add-on RPC that carries a ``KeyGenerationRequest``."""
 _Commitment: TypeAlias = Annotated[bytes, hex_format(64)]
 
@@ -83,8 +83,8 @@ class HolderPoll(JsonObject):
 class KeyGenerationRequest(JsonObject):
     """A policy administrator's request for a new threshold key with the given holders and threshold."""
 
-    names: Annotated[frozenset[Name], Bounds(MIN_NEEDED_HOLDERS, MAX_HOLDERS)]
-    needed: Annotated[int, Bounds(MIN_NEEDED_HOLDERS, MAX_HOLDERS)]
+    names: Annotated[frozenset[Name], Bounds(MIN_KEY_THRESHOLD, MAX_HOLDERS)]
+    needed: Annotated[int, Bounds(MIN_KEY_THRESHOLD, MAX_HOLDERS)]
 
 
 def write_message(message: JsonObject) -> bytes:

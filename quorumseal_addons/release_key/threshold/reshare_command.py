@@ -18,7 +18,7 @@ from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_share_holders import find_old_shares
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import all_of, holders_text
@@ -67,7 +67,7 @@ def run(options: Options) -> int:
             edit_options = PolicyEditOptions(
                 holders=_changed(holders, options, state.policy), is_unattended=options.yes
             )
-            propose(options, plan_of(state.root, state.policy), edit_options, yes=options.yes)
+            propose(options, policy_config_of(state.root, state.policy), edit_options, yes=options.yes)
             return ExitCode.DONE
         screen = Screen(sys.stderr if options.json else sys.stdout)
         needed = _agree(host, holders, policies, screen, yes=options.yes)

@@ -8,7 +8,12 @@ from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.policy_settings import has_readable_settings, require_settings
-from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, check_dealing
+from quorumseal_addons.release_key.threshold.dkg import (
+    DkgParams,
+    Participant,
+    ThresholdKey,
+    check_contribution,
+)
 from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
 
 
@@ -64,6 +69,6 @@ def check_key_record(record: ThresholdKey, policies: Sequence[Policy]) -> None:
         raise ThresholdKeyError("the received shares do not belong to the policy's release key")
     record.check_confirmations()
     for contribution in record.dealings:
-        check_dealing(
+        check_contribution(
             record.plan, contribution
         )  # Otherwise, holders could forge a record for any public key.

@@ -17,7 +17,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
 from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
-from quorumseal_addons.release_key.threshold.protocol import HOLDING, HolderResponse, write_message
+from quorumseal_addons.release_key.threshold.protocol import HOLDER_POLL_RPC, HolderResponse, write_message
 
 WAIT_SECONDS: Final = 40.0
 """The duration of one long poll, which must be shorter than the lifetime of the poll's nonces."""
@@ -35,7 +35,7 @@ def serve(host: AgentHost, stop: threading.Event) -> None:
             shown.add(text)
             Screen(sys.stderr).say(Severity.WARNING, text)
 
-    threading.Thread(target=hold, args=(host, stop, warn), name=HOLDING, daemon=True).start()
+    threading.Thread(target=hold, args=(host, stop, warn), name=HOLDER_POLL_RPC, daemon=True).start()
 
 
 def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) -> None:
@@ -49,9 +49,9 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
             holder, response = KeyShareHolder(host, lambda: datetime.now(UTC)), None
             while not stop.is_set():
                 request = host.call(
-                    HOLDING, write_message(holder.make_call(response)), wait_seconds=WAIT_SECONDS
+                    HOLDER_POLL_RPC, write_message(holder.next_poll(response)), wait_seconds=WAIT_SECONDS
                 )
-                response = answer_or_refuse(holder, request, warn) if request else None
+                response = respond_or_refuse(holder, request, warn) if request else None
                 pause = MIN_PAUSE_SECONDS
                 if response is None:
                     stop.wait(pause)  # A coordinator that responds instantly must not cause a busy loop.
@@ -65,7 +65,7 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
         pause = min(2 * pause, MAX_PAUSE_SECONDS)
 
 
-def answer_or_refuse(holder: KeyShareHolder, request: bytes, warn: Callable[[str], None]) -> HolderResponse:
+def respond_or_refuse(holder: KeyShareHolder, request: bytes, warn: Callable[[str], None]) -> HolderResponse:
     """Return the holder's response to a request. If the holder refuses, warn and return an empty response."""
     try:
         response = holder.answer(request)

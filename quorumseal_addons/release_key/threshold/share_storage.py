@@ -9,7 +9,7 @@ from pathlib import Path
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.strict_json.document import DEFAULT_MAX_BYTES
 from quorumseal.system.files import read_bytes, remove_file, replace_file
-from quorumseal_addons.release_key.threshold.dkg import ThresholdKey, read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import ThresholdKey, read_threshold_key
 from quorumseal_addons.release_key.threshold.protocol import write_message
 
 
@@ -22,16 +22,16 @@ class StoredShares:
     def find_key(self) -> ThresholdKey | None:
         """Return the stored record of the threshold key, or None if there is no stored record."""
         return (
-            read_shared_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
+            read_threshold_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
             if self._record_file.exists()
             else None
         )
 
-    def keep(self, record: ThresholdKey) -> None:
+    def save_key(self, record: ThresholdKey) -> None:
         """Store the record of a threshold key, replacing any previous record."""
         replace_file(str(self._record_file), write_message(record))
 
-    def forget(self) -> None:
+    def delete_key(self) -> None:
         """Delete the stored record of the threshold key."""
         remove_file(str(self._record_file))
 

@@ -127,7 +127,7 @@ def test_no_mishap_loses_or_doubles_what_was_acknowledged(
         for agent in (follower, newcomer):
             agent.sync()
             logged = count_statements(agent)
-            assert not agent.replica.forks()
+            assert not agent.replica.split_view_proofs()
             assert {*logged.values()} == {1}
             assert {*load.acknowledged} <= {*logged}
     for machine, process in site.processes.items():

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from coordinator.grpc_api.authentication import Authenticator, network_of
-from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, now, token_of
 from tests.harness.keys import key, secret
 from tests.kernel.results import OK, answer
@@ -17,7 +17,7 @@ from tests.kernel.results import OK, answer
 def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
     codes = {method: error_of(ask_raw, served, method, b"", ()).code for method in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
-    token = ((CALL_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
+    token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
     others = [method for method in METHODS if method not in ("GetInvitation", "Enroll", "StartForJob")]
     assert {error_of(ask_raw, served, other, b"", token).code for other in others} == {"caller.not_allowed"}
     assert error_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
@@ -30,8 +30,8 @@ def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: G
     forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
     cases = [
         (token_of("mallory"), "caller.unknown"),
-        (((CALL_HEADER, str(AuthToken.make("acme", secret("dan"), at=now()))),), "caller.unknown"),
-        (((CALL_HEADER, str(forged)),), "caller.unknown"),
+        (((AUTH_HEADER, str(AuthToken.make("acme", secret("dan"), at=now()))),), "caller.unknown"),
+        (((AUTH_HEADER, str(forged)),), "caller.unknown"),
         (token_of("dan", organisation="other"), "caller.unknown"),
         (token_of("dan", at=now() - timedelta(minutes=61)), "caller.clock"),
         (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),

@@ -18,7 +18,7 @@ from tests.harness.keys import secret
 
 
 def ask(version: str, batch: Batch) -> str:
-    state_machine = batch.step
+    state_machine = batch.state_machine
     if state_machine.state is None:
         state_machine.adopt_policy(founding(at=state_machine.at))
     assert state_machine.state is not None

@@ -25,8 +25,8 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: D
     proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
 
     def append_and_begin(batch: Batch) -> None:
-        batch.step.submit(sign(db_org.draft(), "rita"))
-        batch.step.adopt_policy(proposal)
+        batch.state_machine.submit(sign(db_org.draft(), "rita"))
+        batch.state_machine.adopt_policy(proposal)
 
     with pytest.raises(ValueError, match="starts a new log"):
         db_org.writer.run(append_and_begin).result()

@@ -38,7 +38,7 @@ def one_batch(db_org: DatabaseOrg) -> Iterator[None]:
 def send(
     db_org: DatabaseOrg, asked: Request, then: Callable[[Batch], object] = lambda _: None
 ) -> Future[object]:
-    return db_org.writer.run(lambda batch: (batch.step.submit(sign(asked, "rita")), then(batch)))
+    return db_org.writer.run(lambda batch: (batch.state_machine.submit(sign(asked, "rita")), then(batch)))
 
 
 def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(db_org: DatabaseOrg) -> None:
@@ -165,7 +165,7 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) 
     db_org.restart(agreed=False)
     db_org.writer.run(lambda batch: batch.transaction.kv_put("kind", "name", b"")).result()
     with refuses("coordinator.read_only", "not been confirmed by any caller"):
-        db_org.writer.run(lambda batch: batch.step.process_timers()).result()
+        db_org.writer.run(lambda batch: batch.state_machine.process_timers()).result()
     db_org.check_stored()
 
 
@@ -203,7 +203,7 @@ def test_one_batch_may_end_a_log_and_begin_the_next(db_org: DatabaseOrg) -> None
     asked, proposal = db_org.draft(), db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(db_org):
         last_of_old = send(db_org, asked)
-        first_of_new = db_org.writer.run(lambda batch: batch.step.adopt_policy(proposal))
+        first_of_new = db_org.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal))
     assert (last_of_old.exception(), first_of_new.exception()) == (None, None)
     InMemoryOrg.submit(db_org, sign(asked, "rita"))
     last = db_org.checkpoint()

@@ -24,7 +24,7 @@ from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from quorumseal_addons.dashboard.settings import DashboardSettings
@@ -90,7 +90,7 @@ class PhoneHarness(GrpcOrg):
         settings = replace(SETTINGS, veto_window=veto_window).to_json()
         self.writer.clock.record_agreement()
         self.writer.run(
-            lambda batch: batch.step.adopt_policy(
+            lambda batch: batch.state_machine.adopt_policy(
                 founding(at=now(), signers=signers, rules=rules, notes=settings)
             )
         ).result()
@@ -144,7 +144,7 @@ class PhoneHarness(GrpcOrg):
 
     def record(self, asked: Request) -> ReleaseRecord:
         with self.host.log() as (state, history):
-            cases = cases_of(history, asked.product, asked.version)
+            cases = ceremonies_of(history, asked.product, asked.version)
             return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
 
     def despite(self, asked: Request) -> set[str]:

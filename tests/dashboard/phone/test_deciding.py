@@ -9,7 +9,7 @@ from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-unt
 from playwright.sync_api import Route
 
 from quorumseal.record.record import ReleaseState
-from quorumseal.rules.ceremony_state import EndReason, load_case
+from quorumseal.rules.ceremony_state import EndReason, load_ceremony
 from quorumseal.rules.validity import Validity
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
@@ -64,7 +64,7 @@ def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
     revocation = acme.look(acme.start("revoke", acme.released()), "alice")
     acme.host.submit(approval("quinn/phone", revocation, now(), "product"), [])
     with acme.host.log() as (_, history):
-        commit = load_case(history, revocation.digest).chain[-1].entry.digest
+        commit = load_ceremony(history, revocation.digest).chain[-1].entry.digest
     asked = acme.start(version=revocation.version, waivers=names("scan"), lifts=names(commit))
     acme.look(asked, "alice bob")
     acme.refuse(asked, "erin")

@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 from unittest.mock import Mock, patch
 
-from quorumseal.consumer.trust_context import gather_knowledge, read_trust_file
+from quorumseal.consumer.trust_context import load_trust_context, read_trust_file
 from quorumseal.consumer.verification import VerifyOptions
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import read_file, write_file
@@ -53,19 +53,19 @@ def _export(status: str | None) -> set[object]:
 
 
 def _verify_image(status: str | None) -> set[object]:
-    trust_context, bundles = gather_knowledge("trust", status, offline=True), [Path("bundle").read_bytes()]
+    trust_context, bundles = load_trust_context("trust", status, offline=True), [Path("bundle").read_bytes()]
     registry = Mock(fetch_manifest=lambda _: Mock(digest=digest_of(b"image")))
     with patch.multiple(
         verification, Repository=lambda *_, **__: registry, fetch_attachments=lambda *_: bundles
     ):
-        found = verification.judge_image("acme.example/widget:1", trust_context, _DEMANDS)
+        found = verification.verify_image_reference("acme.example/widget:1", trust_context, _DEMANDS)
     return {(found.request, found.release.artifacts)}
 
 
 def _ask_machine(_: str | None) -> set[object]:
-    signing_host.begin_memory(Path(), read_trust_file("trust"))
+    signing_host.create_host_state(Path(), read_trust_file("trust"))
     question = SignRequest(bundle=Path("bundle").read_bytes(), status=Path("status").read_bytes())
-    return {*signing_host.answer(question, Path(), secret("release-key"), at=AT).signatures}
+    return {*signing_host.handle_sign_request(question, Path(), secret("release-key"), at=AT).signatures}
 
 
 def _use(user: int, lines: list[bytes]) -> set[object]:

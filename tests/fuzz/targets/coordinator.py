@@ -42,7 +42,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.notes import KeyBlock
-from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci.oidc_admission import OidcAdmission
 from quorumseal_addons.ci.oidc_token import JobRequestParams
@@ -186,7 +186,7 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
     calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: admission.admit), limits)
     handler: Any = calls._handler(_METHODS[method], answers.by_call[method])
     context = SimpleNamespace(
-        invocation_metadata=lambda: [(CALL_HEADER, header)], peer=str, read=read, write=ignore, abort=abort
+        invocation_metadata=lambda: [(AUTH_HEADER, header)], peer=str, read=read, write=ignore, abort=abort
     )
     with (
         patch.object(ConcurrencySlot, "pause", ignore),

@@ -16,13 +16,13 @@ from unittest.mock import patch
 
 from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
-from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
 from quorumseal.governance.policy_context import load_policy_context
-from quorumseal.governance.proposal_checks import check_change, check_founding, check_sponsored
+from quorumseal.governance.proposal_checks import check_change, check_first_policy, check_sponsored
 from quorumseal.governance.review import review_change
 from quorumseal.kernel.documents import write_payload
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
@@ -98,18 +98,20 @@ _HOME.write_settings(AgentSettings(name="dan", organisation="acme", coordinator=
 _HOME.write_trust(_ORG.trust)
 with _open_agent(FakeTransport(_ORG)) as _dan:
     _dan.sync()
-    _REPLICA: Final = _dan.replica.file._connection.serialize()
+    _REPLICA: Final = _dan.replica.database._connection.serialize()
 
 
 def _read_log(agent: Agent) -> None:
-    before = agent.replica.file.run("SELECT * FROM entries")
+    before = agent.replica.database.run("SELECT * FROM entries")
     try:
         agent.sync()
     except QuorumsealError:
-        check_honest(agent.replica.file.run("SELECT * FROM entries") == before, "it was refused, and kept")
+        check_honest(
+            agent.replica.database.run("SELECT * FROM entries") == before, "it was refused, and kept"
+        )
         if not agent.replica.has_split_view:
             raise
-    for proof in agent.replica.forks():
+    for proof in agent.replica.split_view_proofs():
         check_honest(_FORK.state.checkpoint.text.encode() in proof.smaller + proof.larger, proof)
     head = agent.state.checkpoint.text.encode()
     signed = (b"now", b"end", b"new") if before else (b"now", b"end", b"new", b"fork")
@@ -122,14 +124,14 @@ def _fetch(agent: Agent) -> None:
     check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
     check_shown(*(delivery.add_on for delivery in published.undelivered))
     with TemporaryDirectory() as directory:
-        written = write_beside(directory, "widget-1.0", published.beside)
+        written = write_sidecars(directory, "widget-1.0", published.beside)
         inside = [file for each in written for file in Path(each).rglob("*") if file.is_file()]
     check_honest(len(inside) == len(published.beside), published.beside)
 
 
 def _review_pending(agent: Agent) -> None:
     pending, policy_context = (
-        agent.link.get_pending(),
+        agent.transport.get_pending(),
         load_policy_context(agent.state, agent.history, agent.replica.count_stored_before),
     )
     check_shown(*pending.invited)
@@ -146,18 +148,18 @@ def _review_pending(agent: Agent) -> None:
 def _found(agent: Agent) -> None:
     """As alice's ``join`` does.  The coordinator makes up every key but hers."""
     own = enrollment("alice").keys
-    for each in agent.link.get_pending().proposals[:1]:
+    for each in agent.transport.get_pending().proposals[:1]:
         check_valid_successor(each, None, MemoryStore())
         proposal = merge_proposals(None, each, None)
         awaited_signers(proposal, None)
-        root = check_founding(proposal, "acme", "alice", own, at=START)
-        describe(root, proposal.policy)
+        root = check_first_policy(proposal, "acme", "alice", own, at=START)
+        describe_policy(root, proposal.policy)
         signers = (*root.signers, *proposal.policy.signers)
         check_honest({key for one in signers if one.name == "alice" for key in one.keys} <= {*own}, signers)
 
 
 def _get_attachments(agent: Agent) -> None:
-    found = agent.link.get_attachments([digest_of(b"a"), digest_of(b"b")])
+    found = agent.transport.get_attachments([digest_of(b"a"), digest_of(b"b")])
     check_honest(
         all(
             attachment.data in (b"a", b"b") and attachment.digest == key for key, attachment in found.items()
@@ -167,10 +169,10 @@ def _get_attachments(agent: Agent) -> None:
 
 
 def _call_others(agent: Agent) -> None:
-    assert isinstance(agent.link, GrpcTransport)
-    agent.link.needs_signing_key()
-    agent.link.call_add_on("a", b"")
-    agent.link.cosign(b"")
+    assert isinstance(agent.transport, GrpcTransport)
+    agent.transport.needs_signing_key()
+    agent.transport.call_add_on("a", b"")
+    agent.transport.cosign(b"")
 
 
 _READERS: Final = (_read_log, _read_log, _fetch, _review_pending, _get_attachments, _call_others, _found)

@@ -16,7 +16,7 @@ from quorumseal_addons.inspect.diff.model import (
     DiffLine,
     ReleaseDiff,
 )
-from quorumseal_addons.inspect.diff.screen import draw_change
+from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
 from quorumseal_addons.inspect.diff.warning_locations import WarningLocations
 from quorumseal_addons.inspect.findings import warning
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
@@ -57,7 +57,7 @@ def show_difference(data: bytes) -> None:
     if sum(data[:1]) % 2:
         check_escaped(draw_page(change).encode())
     else:
-        check_shown(*draw_change(change, OutputStyle()).split("\n"))
+        check_shown(*draw_terminal_diff(change, OutputStyle()).split("\n"))
 
 
 def differences() -> list[bytes]:

@@ -18,7 +18,7 @@ from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
-from quorumseal.terminal.untrusted_text import as_name, lookalike_warning, shell_quote, visible
+from quorumseal.terminal.untrusted_text import lookalike_warning, quote_untrusted_name, shell_quote, visible
 from quorumseal.wire.messages import read_object
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
@@ -107,7 +107,7 @@ def show_text(data: bytes) -> None:
     with suppress(UnicodeError):
         texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
     for text in texts:
-        check_shown(*(show(text) for show in (visible, shell_quote, as_name, quoted)))
+        check_shown(*(show(text) for show in (visible, shell_quote, quote_untrusted_name, quoted)))
         lookalike_warning(text)
 
 

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_founding, read_founders
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.bootstrap import draft_first_policy, read_initial_signers
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
@@ -22,13 +22,13 @@ from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
-from quorumseal.policy_text.summary import describe
+from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.requests import record_requests
-from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Extension, KeyBlock, Reminder
 from quorumseal.rules.policies import read_policy
@@ -59,7 +59,11 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
         next_timer_at(state)
         read_snapshot(write_snapshot(state), store)
         for name in (entry.ceremony for entry in opening if entry.ceremony and not entry.previous):
-            list(record_requests([load_case(store, name)], {}, state, store, AttachmentSet({}), at=_ORG.now))
+            list(
+                record_requests(
+                    [load_ceremony(store, name)], {}, state, store, AttachmentSet({}), at=_ORG.now
+                )
+            )
     except QuorumsealError as error:
         raise AssertionError("the log can no longer be read") from error
 
@@ -107,8 +111,8 @@ def read_log(data: bytes) -> None:
 def _submit(envelope: Envelope, by: str) -> None:
     """One signer speaks only for themselves, and approves nothing alone."""
     store = copy(_ORG.store)
-    store.entries, store._labelled = [*store.entries], copy(store._labelled)
-    store._labelled.update({label: [*found] for label, found in store._labelled.items()})
+    store.entries, store._by_label = [*store.entries], copy(store._by_label)
+    store._by_label.update({label: [*found] for label, found in store._by_label.items()})
     state_machine = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
     statement = state_machine.submit(envelope)
     assert state_machine.state is not None
@@ -182,12 +186,12 @@ def read_policy_text(data: bytes) -> None:
         proposed = read_policy(data)
     else:
         text = data.decode(errors="replace")
-        joined = [enrollment(each) for each in read_founders(text)[1]]
-        first = draft_founding(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
+        joined = [enrollment(each) for each in read_initial_signers(text)[1]]
+        first = draft_first_policy(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
         root, proposed = first.root or root, first.policy
-        config = plan_of(root, proposed)
+        config = policy_config_of(root, proposed)
         check_honest(read_policy_config(write_policy_config(config)) == config, config)
-    describe(root, proposed)
+    describe_policy(root, proposed)
     compare_policies(_ORG.state.root, policy, root, proposed)
 
 
@@ -195,7 +199,7 @@ def policies() -> Iterator[bytes]:
     with_jobs = FILE + FakeOidcIssuer().policy_lines(machine="ci")
     first = first_proposal(with_jobs)
     assert first.root is not None
-    written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_policy_config(plan_of(first.root, first.policy)))
+    written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_policy_config(policy_config_of(first.root, first.policy)))
     return iter([FILE.encode(), written.encode(), first.policy_payload, write_payload(_ORG.state.policy)])
 
 

@@ -44,7 +44,7 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
 
 
 def _read_descriptions(answer: bytes) -> bool:
-    with patch.object(images, "ask_child", lambda *_, **__: answer):
+    with patch.object(images, "run_worker", lambda *_, **__: answer):
         described = images.describe([images.ImageQuery(address=_PINNED.decode())])
     found = {artifact.digest.sha256.hex() for image in described for artifact in image.artifacts}
     check_honest(all(digest.encode() in answer for digest in found), found)
@@ -52,7 +52,7 @@ def _read_descriptions(answer: bytes) -> bool:
 
 
 def _read_inspection(answer: bytes) -> bool:
-    with patch.object(inspectors, "ask_child", lambda *_, **__: answer):
+    with patch.object(inspectors, "run_worker", lambda *_, **__: answer):
         found = inspectors.inspect(sample())
     check_honest(all(check.encode() in answer for check in found.checks), found)
     signed = arrange_findings(found.findings)

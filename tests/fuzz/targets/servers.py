@@ -22,7 +22,7 @@ from quorumseal_addons.ci.oidc_token import fetch_keys, open_token
 from quorumseal_addons.images import lookup_worker
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Repository
-from quorumseal_addons.timestamps.rfc3161 import open_answer
+from quorumseal_addons.timestamps.rfc3161 import open_timestamp_response
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 from tests.harness.documents import START
 from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key
@@ -163,7 +163,7 @@ def _authority() -> x509.Certificate:
 
 def read_timestamp(data: bytes) -> None:
     """All is read before the signature is checked, so nothing needs to be signed again."""
-    found = open_answer(data, b"message", _authority())
+    found = open_timestamp_response(data, b"message", _authority())
     check_honest(found.latest == START, found)
 
 

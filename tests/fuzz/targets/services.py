@@ -11,7 +11,7 @@ from unittest.mock import patch
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import write_file
 from quorumseal.keys.kms import _PROBE, KmsKey
-from quorumseal.system.http_client import HttpClient, read_http_address
+from quorumseal.system.http_client import HttpClient, parse_http_url
 from quorumseal_addons.notifications.email_channel import EmailChannel, SmtpSecurity
 from quorumseal_addons.notifications.notification import DeliveryError
 from quorumseal_addons.notifications.webhooks import WebhookChannel
@@ -40,7 +40,7 @@ def _send_mail(answers: bytes) -> None:
 
 
 def _post(answer: bytes) -> None:
-    url = read_http_address("https://hooks.acme.example/a")
+    url = parse_http_url("https://hooks.acme.example/a")
     with answering(answer):
         WebhookChannel(address=url, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
             MESSAGE, at=START
@@ -56,7 +56,7 @@ def _sign(line: bytes) -> None:
 
 def _ask_machine(said: bytes) -> None:
     with patch.object(signing_protocol, "_run", lambda *_: (not said.startswith(b"{"), said, said)):
-        signing_protocol.ask([], signing_protocol.SignRequest(bundle=b"", status=b""))
+        signing_protocol.request_signatures([], signing_protocol.SignRequest(bundle=b"", status=b""))
 
 
 def read_answer(data: bytes) -> bool:

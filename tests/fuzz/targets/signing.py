@@ -12,7 +12,7 @@ from unittest.mock import Mock, patch
 from quorumseal.errors import UserFacingError
 from quorumseal_addons.release_key.platform_signing import unpacker
 from quorumseal_addons.release_key.platform_signing.archive import ArchiveReader
-from quorumseal_addons.release_key.platform_signing.signing import _take_approved
+from quorumseal_addons.release_key.platform_signing.signing import _extract_approved_files
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.archives import with_checksums
 from tests.harness.documents import START, request, subject
@@ -42,7 +42,7 @@ def take_files(data: bytes) -> bool:
         try:
             incoming.read_document()
             incoming.read_document()
-            copies = _take_approved(incoming, _APPROVED, directory)
+            copies = _extract_approved_files(incoming, _APPROVED, directory)
         except UserFacingError as error:
             check_shown(error.reason)
             return False

@@ -7,7 +7,11 @@ from typing import Final
 from quorumseal.errors import require
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.release_key.threshold.dkg import check_dealing, find_wrong_dealers, read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import (
+    check_contribution,
+    find_dishonest_dealers,
+    read_threshold_key,
+)
 from quorumseal_addons.release_key.threshold.frost import read_commitment
 from quorumseal_addons.release_key.threshold.protocol import (
     HolderPoll,
@@ -17,14 +21,14 @@ from quorumseal_addons.release_key.threshold.protocol import (
 )
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 
-_MADE: Final = read_shared_key((SEEDS / "shares.json").read_bytes())
+_MADE: Final = read_threshold_key((SEEDS / "shares.json").read_bytes())
 _ALICE: Final = Ed25519PrivateKey(b"a" * 32)
 
 
 def read_message(data: bytes) -> None:
     if data.startswith(b'{"confirm"'):
         if made := read_object(data, HolderRequest).confirm:
-            require(not [*find_wrong_dealers(made, "alice", _ALICE)], "shares.wrong")
+            require(not [*find_dishonest_dealers(made, "alice", _ALICE)], "shares.wrong")
             check_honest(made.digest == _MADE.digest, made)
             made.check_confirmations()
         return
@@ -32,7 +36,7 @@ def read_message(data: bytes) -> None:
     if call.commitment:
         read_commitment(call.commitment)
     if call.answer and call.answer.dealing:
-        check_dealing(_MADE.plan, call.answer.dealing)
+        check_contribution(_MADE.plan, call.answer.dealing)
         check_honest(call.answer.dealing in _MADE.dealings, call)
     if call.answer and call.answer.newer:
         call.answer.newer.check_confirmations()

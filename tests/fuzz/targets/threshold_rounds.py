@@ -24,18 +24,18 @@ from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.threshold import dkg_orchestration, long_polling, signing
-from quorumseal_addons.release_key.threshold.dkg import read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
-    HOLDING,
-    ORDERING,
+    HOLDER_POLL_RPC,
+    KEY_GENERATION_RPC,
     HolderRequest,
     HolderResponse,
     KeyGenerationRequest,
     write_message,
 )
-from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
@@ -109,7 +109,7 @@ class _Rounds(ThresholdHarness):
         for name in who.split():
             (self._directory / name).mkdir()
             if name != "dan":
-                self.kept(name).keep(_MADE)
+                self.kept(name).save_key(_MADE)
             host: Any = SimpleNamespace(
                 name=name, agent_key=agent_key(name), directory=self._directory / name, log=self.log
             )
@@ -119,16 +119,16 @@ class _Rounds(ThresholdHarness):
         def take(asked: Future[bytes]) -> None:
             try:
                 question = self._carry(asked.result())
-                given = answer_or_refuse(holder, question, check_shown)
+                given = respond_or_refuse(holder, question, check_shown)
                 self._check_given(question, given)
                 self._enter(name, holder, given)
             except Exception as defect:  # a future would only log it
                 self.defects.append(defect)
 
         with suppress(QuorumsealError):
-            self.call(name, HOLDING, self._carry(write_message(holder.make_call(answer)))).add_done_callback(
-                take
-            )
+            self.call(
+                name, HOLDER_POLL_RPC, self._carry(write_message(holder.next_poll(answer)))
+            ).add_done_callback(take)
 
     def _check_given(self, question: bytes, given: HolderResponse) -> None:
         if given.part and (asked := read_object(question, HolderRequest).sign):
@@ -153,16 +153,16 @@ class _Rounds(ThresholdHarness):
                 threshold_key,
             )
         for key in (
-            read_shared_key(data) for name, data in self.papers.items() if name.startswith("sha256:")
+            read_threshold_key(data) for name, data in self.papers.items() if name.startswith("sha256:")
         ):
             check_honest(not [*key.find_unconfirmed()], key)
 
     def make(self) -> bool:
         self._start("alice bob")
         order = self._carry(write_message(KeyGenerationRequest(names=names("alice bob"), needed=2)))
-        made = self.call("alice", ORDERING, order)
+        made = self.call("alice", KEY_GENERATION_RPC, order)
         self.keeper.work()
-        return Key.of(read_shared_key(self._carry(made.result())).public_key).id in self.papers
+        return Key.of(read_threshold_key(self._carry(made.result())).public_key).id in self.papers
 
     def sign_one(self) -> bool:
         self._start("alice bob")

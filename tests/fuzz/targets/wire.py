@@ -17,7 +17,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.wire import transfer_files
 from quorumseal.wire.auth_tokens import AuthToken
-from quorumseal.wire.errors import may_refuse_with, read_error, write_error
+from quorumseal.wire.errors import is_allowed_error_code, read_error, write_error
 from quorumseal.wire.invitations import Invitation, read_invitation
 from quorumseal.wire.messages import read_envelope, write_envelope
 from quorumseal.wire.transport import LogPage
@@ -46,7 +46,7 @@ def invitations() -> Iterator[bytes]:
 
 def read_call_token(data: bytes) -> None:
     token = AuthToken.read([data.decode(errors="surrogateescape")])
-    assert token.holds_at(token.signed_at)
+    assert token.is_valid_at(token.signed_at)
     token.check_signed(secret("alice").public, "acme")
     check_honest((token.expires, token.signature) == (_TOKEN.expires, _TOKEN.signature), token)
 
@@ -87,7 +87,7 @@ def transfer_file_seeds() -> Iterator[bytes]:
 def read_message(data: bytes) -> None:
     """A coordinator's error, an envelope in a call, and the findings that an approver attaches."""
     said = read_error(data)
-    check_honest(said.code == "coordinator.refused" or may_refuse_with(said.code), said)
+    check_honest(said.code == "coordinator.refused" or is_allowed_error_code(said.code), said)
     check_honest(not any(isinstance(fact, str) and " " in fact for fact in said.facts.values()), said)
     with suppress(DecodeError, QuorumsealError):
         envelope = read_envelope(wire.Envelope.FromString(data))

@@ -8,20 +8,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.errors import FormatError
-from quorumseal.frozen import instant_text
+from quorumseal.frozen import format_timestamp
 from quorumseal.proofs.strict_json import values
 from tests.proofs.error_assertions import refuses
 
 
 def test_an_instant_has_milliseconds_and_z() -> None:
     at = datetime(2026, 11, 20, 14, 7, tzinfo=UTC)
-    assert instant_text(at) == "2026-11-20T14:07:00.000Z"
+    assert format_timestamp(at) == "2026-11-20T14:07:00.000Z"
     assert values.read_instant("2026-11-20T14:07:00.000Z") == at
 
 
 def test_an_instant_elsewhere_is_written_in_utc() -> None:
     at = datetime(2026, 11, 20, 15, 7, 0, 123_999, tzinfo=timezone(timedelta(hours=1)))
-    assert instant_text(at) == "2026-11-20T14:07:00.123Z"
+    assert format_timestamp(at) == "2026-11-20T14:07:00.123Z"
     assert values.truncate_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
 
 
@@ -55,7 +55,7 @@ def test_other_spellings_of_an_instant_are_refused(text: str) -> None:
 @given(st.datetimes(timezones=st.just(UTC), min_value=datetime(2000, 1, 1), max_value=datetime(2999, 12, 31)))  # noqa: DTZ001 - the zone is given
 def test_instants_make_the_round_trip(at: datetime) -> None:
     cut = values.truncate_to_milliseconds(at)
-    assert values.read_instant(instant_text(at)) == cut
+    assert values.read_instant(format_timestamp(at)) == cut
 
 
 def test_a_digest_names_bytes() -> None:

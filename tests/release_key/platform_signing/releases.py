@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import Subject, read_file, write_file
@@ -19,7 +19,7 @@ from tests.harness.process_org import CommandResult
 from tests.release_key.harness import RULES
 from tests.release_key.platform_signing.harness import SigningHarness
 
-_PLAN = write_policy_config(plan_of(ROOT, replace(POLICY, rules=RULES)))
+_PLAN = write_policy_config(policy_config_of(ROOT, replace(POLICY, rules=RULES)))
 _NOTING = '#!/bin/sh\necho "$1" >>"$0.started"\nexec "${0%/*}/signing/sign" "$1"\n'
 
 

@@ -28,12 +28,12 @@ from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, 
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
-    HOLDING,
+    HOLDER_POLL_RPC,
     HolderRequest,
     HolderResponse,
     write_message,
 )
-from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 from signer_agent.addon_host import AgentAddOnHost
 from signer_agent.agent import Agent
@@ -92,7 +92,7 @@ class ThresholdHarness:
         self.keeper = ThresholdKeyManager(cast(SubscriberHost, self))
         self.name_holders(HOLDERS)
         for name in HOLDERS.split():
-            self.kept(name).keep(MADE)
+            self.kept(name).save_key(MADE)
 
     def name_holders(self, who: str, needed: int = 3, products: str = "widget") -> None:
         making = DkgAttestation(dealings=MADE.digest, confirmations=MADE.confirmations)
@@ -152,11 +152,11 @@ class ThresholdHarness:
         with closing(host):
             holder, answer = KeyShareHolder(host, partial(datetime.now, UTC)), None
             while not stop.is_set():
-                calls.append(self.call(name, HOLDING, write_message(holder.make_call(answer))))
+                calls.append(self.call(name, HOLDER_POLL_RPC, write_message(holder.next_poll(answer))))
                 while not (stop.is_set() or wait(calls[-1:], 0.02).done):
                     pass
                 answer = (
-                    change(answer_or_refuse(holder, calls[-1].result(), print)) if calls[-1].done() else None
+                    change(respond_or_refuse(holder, calls[-1].result(), print)) if calls[-1].done() else None
                 )
 
     def work_until(self, holds: Callable[[], object]) -> None:

@@ -15,12 +15,12 @@ from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,
     Participant,
     ThresholdKey,
-    check_dealing,
+    check_contribution,
+    deal_existing_share,
     deal_new_secret,
-    find_wrong_dealers,
-    hand_on,
+    find_dishonest_dealers,
     open_share,
-    read_shared_key,
+    read_threshold_key,
 )
 from quorumseal_addons.release_key.threshold.ed25519_group import evaluate
 from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
@@ -70,7 +70,7 @@ def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
 def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:
     names = ("alice", "bob", "carol", "dan")
     made = _make(3, *names)
-    assert all(not list(find_wrong_dealers(made, name, AGENTS[name])) for name in names)
+    assert all(not list(find_dishonest_dealers(made, name, AGENTS[name])) for name in names)
     for chosen in combinations(names, 3):
         made.public_key.verify(_sign(made, chosen), b"m")
     with pytest.raises(QuorumsealError):
@@ -81,15 +81,15 @@ def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
     old = _make(2, "alice", "bob", "carol")
     params = _plan(3, "bob", "dan", "erin", "frank", old=("carol", "alice"))
     dealings = tuple(
-        hand_on(old, params, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice")
+        deal_existing_share(old, params, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice")
     )
     made = ThresholdKey(plan=params, dealings=dealings)
     assert made.public_key == old.public_key
-    assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"]))
+    assert not list(find_dishonest_dealers(made, "dan", AGENTS["dan"]))
     old.public_key.verify(_sign(made, ("bob", "dan", "frank")), b"m")
     fresh = deal_new_secret(params, "alice", AGENTS["alice"], RANDOM.randbytes)
     with pytest.raises(QuorumsealError, match="not their key share"):
-        check_dealing(params, fresh, old)
+        check_contribution(params, fresh, old)
     wrong = replace(made, dealings=(dealings[0], fresh))
     assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
 
@@ -105,9 +105,9 @@ def test_a_dealer_who_deals_wrong_is_named() -> None:
         in_bobs_name,
     ):
         bad = replace(made, dealings=(alice, wrong, carol))
-        assert list(find_wrong_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
+        assert list(find_dishonest_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
     with pytest.raises(QuorumsealError, match="contribution of bob does not match"):
-        check_dealing(made.plan, replace(bob, commitments=(*bob.commitments, bob.commitments[1])))
+        check_contribution(made.plan, replace(bob, commitments=(*bob.commitments, bob.commitments[1])))
 
 
 def test_a_dealer_who_encrypts_other_values_than_they_commit_to_is_named(
@@ -117,9 +117,9 @@ def test_a_dealer_who_encrypts_other_values_than_they_commit_to_is_named(
     with monkeypatch.context() as patched:
         patched.setattr(dkg, "evaluate", lambda coefficients, number: evaluate(coefficients, number + 1))
         wrong = deal_new_secret(made.plan, "bob", AGENTS["bob"], RANDOM.randbytes)
-    check_dealing(made.plan, wrong)  # no one else can see it
+    check_contribution(made.plan, wrong)  # no one else can see it
     bad = replace(made, dealings=(made.dealings[0], wrong))
-    assert list(find_wrong_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
+    assert list(find_dishonest_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
 
 
 def test_the_dealers_are_those_of_the_plan() -> None:
@@ -128,7 +128,7 @@ def test_the_dealers_are_those_of_the_plan() -> None:
         with pytest.raises(QuorumsealError, match="do not match the DKG parameters"):
             replace(made, dealings=dealings)
     with pytest.raises(QuorumsealError, match="not a dealer"):
-        check_dealing(made.plan, replace(made.dealings[0], dealer="erin"))
+        check_contribution(made.plan, replace(made.dealings[0], dealer="erin"))
 
 
 def test_a_share_opens_for_its_holder_and_no_other() -> None:
@@ -142,7 +142,7 @@ def test_all_holders_confirm_the_same_key() -> None:
     made = _make(2, *names)
     confirmed = replace(made, confirmations=tuple(made.confirm(AGENTS[name]) for name in names))
     confirmed.check_confirmations()
-    assert read_shared_key(write_json(confirmed.to_json())) == confirmed
+    assert read_threshold_key(write_json(confirmed.to_json())) == confirmed
     for wrong in (confirmed.confirmations[:1], confirmed.confirmations[::-1]):
         with pytest.raises(QuorumsealError):
             replace(made, confirmations=wrong).check_confirmations()
@@ -160,6 +160,8 @@ def test_only_as_many_old_holders_as_sign_hand_a_key_on() -> None:
         _plan(2, "dan", "erin", old=("alice", "alice"))
     for names in (("alice",), ("alice", "frank"), ("frank", "dan")):
         with pytest.raises(QuorumsealError, match="requires 2 of its current holders"):
-            hand_on(old, _plan(2, "dan", "erin", old=names), "alice", AGENTS["alice"], RANDOM.randbytes)
+            deal_existing_share(
+                old, _plan(2, "dan", "erin", old=names), "alice", AGENTS["alice"], RANDOM.randbytes
+            )
     with pytest.raises(QuorumsealError, match="frank does not hold a share"):
         old.plan.number_of("frank")

@@ -21,7 +21,7 @@ from quorumseal_addons.release_key.threshold.protocol import (
     StoredThresholdKey,
 )
 from quorumseal_addons.release_key.threshold.resharing import check_key_record, is_newer
-from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from tests.harness.agents import branch_of
 from tests.harness.documents import HOUR, MINUTE
 from tests.release_key.threshold.harness import MADE, ThresholdHarness, ask, dealt, plan_for
@@ -33,7 +33,7 @@ def question_for(
     holder: KeyShareHolder, asked: Request, message: bytes, others: Any = (2, 3), **changes: Any
 ) -> PartialSignRequest:
     """Return a signing request for alice, who is the first holder."""
-    own = NonceCommitment(number=1, commitment=holder.make_call(None).commitment or b"")
+    own = NonceCommitment(number=1, commitment=holder.next_poll(None).commitment or b"")
     signers = (own, *(NonceCommitment(number=other, commitment=OTHERS) for other in others))
     usual = PartialSignRequest(
         shares=MADE.digest, request=asked.digest, message=digest_of(message), signers=signers
@@ -132,7 +132,7 @@ def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
     second = replace(question, message=digest_of(site.messages(asked)[1]))
     with pytest.raises(QuorumsealError, match="no key share"):
         ask(holder, sign=second)
-    holder.make_call(None)
+    holder.next_poll(None)
     with pytest.raises(QuorumsealError, match="does not match this holder's nonces"):
         ask(holder, sign=second)
 
@@ -167,7 +167,7 @@ def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: T
 def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -> None:
     holder, said = site.holder(), list[str]()
     for question in (b"", b"{}", b"[", b'{"sign":{}}', b'{"deal":null}', b'{"\\u001b[2J":1}', bytes(9 << 20)):
-        assert answer_or_refuse(holder, question, said.append).to_json() == {"wrong_dealers": []}
+        assert respond_or_refuse(holder, question, said.append).to_json() == {"wrong_dealers": []}
     assert len(said) == 7
     assert all(text.isprintable() for text in said)
 
@@ -205,7 +205,7 @@ def test_who_dealt_wrong_shares_is_named(site: ThresholdHarness) -> None:
 
 
 def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: ThresholdHarness) -> None:
-    site.kept("alice").forget()
+    site.kept("alice").delete_key()
     holder, evil = site.holder(), dealt(plan_for(laptop="/2"), "/2")
     no_point = replace(MADE.dealings[0], commitments=(bytes([2]) + bytes(31),) * 3)
     for wrong in (

@@ -9,10 +9,10 @@ from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal_addons.release_key.threshold import key_manager, signing
-from quorumseal_addons.release_key.threshold.dkg import read_shared_key
+from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
 from quorumseal_addons.release_key.threshold.protocol import (
-    HOLDING,
-    ORDERING,
+    HOLDER_POLL_RPC,
+    KEY_GENERATION_RPC,
     HolderPoll,
     HolderResponse,
     KeyGenerationRequest,
@@ -36,7 +36,9 @@ pytestmark = pytest.mark.slow
 
 
 def order(site: ThresholdHarness, who: str = "alice carol", by: str = "alice") -> "Future[bytes]":
-    ordered = site.call(by, ORDERING, write_message(KeyGenerationRequest(names=names(who), needed=2)))
+    ordered = site.call(
+        by, KEY_GENERATION_RPC, write_message(KeyGenerationRequest(names=names(who), needed=2))
+    )
     site.keeper.work()
     return ordered
 
@@ -65,8 +67,8 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
 ) -> None:
     asked = site.org.release()
     site.run("alice bob")
-    call = write_message(site.holder("carol").make_call(None))
-    site.handlers[HOLDING](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
+    call = write_message(site.holder("carol").next_poll(None))
+    site.handlers[HOLDER_POLL_RPC](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
     with monkeypatch.context() as patch:
         patch.setattr(signing, "SIGNERS_SECONDS", 0)
         with pytest.raises(QuorumsealError, match="carol and dan: agent is not running"):
@@ -77,7 +79,9 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
 
 def test_a_holder_whose_commitment_is_no_point_is_never_asked(site: ThresholdHarness) -> None:
     with pytest.raises(QuorumsealError, match="not a valid point"):
-        site.call("alice", HOLDING, write_message(HolderPoll(shares=MADE.digest, commitment=bytes(64))))
+        site.call(
+            "alice", HOLDER_POLL_RPC, write_message(HolderPoll(shares=MADE.digest, commitment=bytes(64)))
+        )
 
 
 @pytest.mark.parametrize(
@@ -108,7 +112,7 @@ def test_only_the_root_has_keys_made_and_not_without_end(
     with pytest.raises(QuorumsealError, match=r"caller\.not_allowed"):
         order(site, by="rita")
     for _ in range(3):
-        read_shared_key(order(site).result()).check_confirmations()
+        read_threshold_key(order(site).result()).check_confirmations()
     assert len([paper for paper in site.papers if paper.startswith("sha256:")]) == 2
 
 
@@ -152,6 +156,6 @@ def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares
     later = site.kept("rita").find_key()
     assert ask(site.holder("rita"), compare=StoredThresholdKey(key=MADE)).newer == later
     site.papers[KEY.id] = write_message(MADE)  # as from a backup
-    site.work_until(lambda: read_shared_key(site.papers[KEY.id]) == later)
+    site.work_until(lambda: read_threshold_key(site.papers[KEY.id]) == later)
     site.name_holders("alice bob rita")
     site.sign(asked)

@@ -13,7 +13,7 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal.governance.drafts import usual_expiry
+from quorumseal.governance.drafts import default_expiry
 from quorumseal.governance.review import review_change
 from quorumseal.kernel.documents import read_file, read_payload, write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
@@ -23,7 +23,7 @@ from quorumseal.keys.sources import unlock_key
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.wire.transport import LogPage
 from signer_agent.organization.join_command import _has_signed_new_log
-from signer_agent.organization.proposals import read_memory, report_proposal
+from signer_agent.organization.proposals import read_policy_context, report_proposal
 from tests.governance.harness import first_proposal
 from tests.harness import documents
 from tests.harness.agents import code_of, open_laptops
@@ -199,7 +199,7 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
     with open_laptops(tmp_path) as laptops:
         agent, proposal = laptops.synced("bob"), laptops.org.propose("alice bob")
-        review = review_change(proposal, read_memory(agent), at=laptops.org.now)
+        review = review_change(proposal, read_policy_context(agent), at=laptops.org.now)
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
         assert code_of(report) == "proposal.not_adopted"
         laptops.org.adopt(proposal)
@@ -217,7 +217,7 @@ def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_
         agent = laptops.synced("bob")
         agents = tuple(listed for listed in SETTINGS.agents if listed.name != removed)
         proposal = laptops.org.propose("alice bob", notes=replace(SETTINGS, agents=agents).to_json())
-        review = review_change(proposal, read_memory(agent), at=laptops.org.now)
+        review = review_change(proposal, read_policy_context(agent), at=laptops.org.now)
         laptops.link.change_page = shut_out
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=False)
         assert code_of(report) == expected
@@ -227,7 +227,7 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
     first = first_proposal()
     founded = {name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes")}
     with open_laptops(
-        tmp_path, root=first.root, expires=usual_expiry(datetime.now(UTC)), **founded
+        tmp_path, root=first.root, expires=default_expiry(datetime.now(UTC)), **founded
     ) as laptops:
         agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)

@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
-from quorumseal.governance.bootstrap import draft_founding, suggest_policy_file
+from quorumseal.governance.bootstrap import draft_first_policy, suggest_policy_file
 from quorumseal.policy_text.formatting import format_log_verification_code, format_verification_code
 from quorumseal.rules.proposals import Proposal, open_enrollment
 from quorumseal.terminal.layout import OutputStyle
@@ -48,7 +48,7 @@ class Founder:
     def founding(self, **changes: Any) -> Proposal:
         enrolled = [replace(self.enrollment, **changes), enrollment("bob"), enrollment("carol")]
         file = suggest_policy_file("acme", ["widget"], THREE)
-        return draft_founding(file, enrolled, origin="acme/1", log_key=key("log"), at=now())
+        return draft_first_policy(file, enrolled, origin="acme/1", log_key=key("log"), at=now())
 
 
 @pytest.fixture
@@ -71,7 +71,7 @@ def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice:
 def test_the_founding_screen_fits_forty_lines_of_eighty_columns(
     alice: Founder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: OutputStyle(width=79))
+    monkeypatch.setattr("quorumseal.terminal.screen.detect_output_style", lambda *_: OutputStyle(width=79))
     assert alice.join([alice.founding()], "--yes") == 0
     assert len(alice.screen.splitlines()) <= 40
     assert "can be changed by any 2 of alice, bob, and carol" in " ".join(alice.screen.split())

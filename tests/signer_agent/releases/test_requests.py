@@ -8,7 +8,7 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.calendar import BusinessCalendar, read_span
+from quorumseal.rules.calendar import BusinessCalendar, read_duration
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.policy_settings import PolicySettings
@@ -192,7 +192,9 @@ def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
     settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
-    planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), settings, at=FRIDAY)
+    planned = plan_times(
+        read_duration(span) if span else None, rule(action, QUORUM, ASKERS), settings, at=FRIDAY
+    )
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
 

@@ -9,7 +9,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes
 from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_transfer_file
 from signer_agent.agent import Agent
-from signer_agent.offline_transfer import deliver_transfer, write_copy
+from signer_agent.offline_transfer import deliver_transfer, write_log_export
 from signer_agent.offline_transport import OfflineTransport
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval, sign
@@ -26,7 +26,7 @@ def small_pages_in_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 
 def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
-    write_copy(laptops.open("dan"), "log")
+    write_log_export(laptops.open("dan"), "log")
     carol = laptops.open("carol", OfflineTransport("log", out))
     carol.sync()
     return carol
@@ -46,13 +46,13 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory
     carol = carried(laptops)
     assert carol.state == org.state
     assert carol.attachments([REASON.digest]) == {REASON.digest: REASON}
-    assert [*carol.link.get_pending().proposals] == laptops.link.proposals
+    assert [*carol.transport.get_pending().proposals] == laptops.link.proposals
 
     carol.send(approval("carol", asked, org.now, ROLES), ())
     carol.sync()
     assert deliver(laptops) == deliver(laptops) == [("carol's approval of widget 1.0", None)]
     assert not org.case(asked).is_witnessed
-    assert carried(laptops).journal.unarrived() == []
+    assert carried(laptops).outbox.undelivered() == []
     deliver(laptops)
     assert org.case(asked).is_witnessed
 
@@ -70,7 +70,7 @@ def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptop
 
 
 def test_a_transfer_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> None:
-    write_copy(laptops.open("dan"), "old")
+    write_log_export(laptops.open("dan"), "old")
     laptops.org.release()
     carried(laptops, None)
     laptops.org.release("2.0")
@@ -88,11 +88,11 @@ def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requ
     for number in range(requests):
         other.ask(version=f"2.{number}")
     laptops.link.org = other
-    write_copy(laptops.open("dan"), "log")
+    write_log_export(laptops.open("dan"), "log")
     assert code_of(laptops.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
 
     laptops.link.is_down = True
-    write_copy(laptops.open("rita"), "proof")
+    write_log_export(laptops.open("rita"), "proof")
     assert any(isinstance(item, SplitViewProof) for item in read_transfer_file("proof"))
 
 
@@ -103,7 +103,7 @@ def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
     laptops: AgentFactory, out: str | None, code: str
 ) -> None:
     Path("notes").write_text("mine")
-    write_copy(laptops.open("dan"), "log")
+    write_log_export(laptops.open("dan"), "log")
     assert code_of(laptops.open("carol", OfflineTransport("log", out)).open_signing_key) == code
 
 

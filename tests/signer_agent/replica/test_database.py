@@ -63,7 +63,7 @@ def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops
     dan, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
     laptops.link.is_down = False
-    dan.replica.file.run("PRAGMA max_page_count = 1")
+    dan.replica.database.run("PRAGMA max_page_count = 1")
     org.force("note", {"text": "x" * 100_000})
     large = Attachment(data=bytes(100_000))
     assert code_of(lambda: dan.send(sign(org.draft("dan"), "dan"), [large])) == "home.cannot_write"
@@ -76,7 +76,7 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
-    with laptops.open("dan").replica.file.writing():
+    with laptops.open("dan").replica.database.writing():
         assert code_of(lambda: laptops.synced("dan")) == "home.busy"
 
 
@@ -87,13 +87,13 @@ def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_olde
     org, asked, released = laptops.org, laptops.org.ask(), database._MIGRATIONS
     service, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
-    unsent = service.replica.file.run("SELECT * FROM journal")
+    unsent = service.replica.database.run("SELECT * FROM journal")
     with monkeypatch.context() as newer:
         newer.setattr(database, "_MIGRATIONS", (*released, ["DROP TABLE journal", "broken off"]))
         assert code_of(lambda: laptops.open("dan"))
         newer.setattr(database, "_MIGRATIONS", (*released, ["ALTER TABLE journal RENAME TO unsent"]))
-        assert laptops.open("dan").replica.file.run("SELECT * FROM unsent") == unsent != []
-    assert code_of(service.replica.file.writing().__enter__) == "home.format"
+        assert laptops.open("dan").replica.database.run("SELECT * FROM unsent") == unsent != []
+    assert code_of(service.replica.database.writing().__enter__) == "home.format"
     backup = service.home.directory / f"replica-version-{len(released)}.backup"
     assert backup.stat().st_mode & 0o077 == 0
     with closing(sqlite3.connect(backup)) as copy:

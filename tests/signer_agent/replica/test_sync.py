@@ -8,7 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.wire.transfer_files import check_split_view_proof
 from quorumseal.wire.transport import LogPage
 from signer_agent.agent import Agent
@@ -30,7 +30,7 @@ def test_an_agent_has_the_coordinators_state_and_keeps_it(laptops: AgentFactory)
 def test_a_sync_without_news_is_one_call_and_needs_no_lock(laptops: AgentFactory) -> None:
     alice = laptops.synced("alice")
     laptops.link.calls.clear()
-    with laptops.open("alice").replica.file.writing():
+    with laptops.open("alice").replica.database.writing():
         alice.sync()
     assert laptops.link.calls == ["read"]
 
@@ -90,7 +90,7 @@ def test_pages_without_end_end_at_a_limit_and_hold_no_lock(
     sent = [dan.state.size]
 
     def endless(page: LogPage) -> LogPage:
-        with other.replica.file.writing():
+        with other.replica.database.writing():
             sent.append(sent[-1] + 1)
         return LogPage(origin=page.origin, start=sent[-2], entries=(bytes(100_000),), is_last=False)
 
@@ -109,8 +109,8 @@ def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
     laptops.link.page_entries, laptops.link.calls = page_entries, []
     with Agent(laptops.home("dan"), laptops.link, seconds=0) as dan:
         assert dan.sync_if_possible() == before
-        assert dan.stale is not None
-        assert "agent run --once" in dan.stale.command
+        assert dan.sync_error is not None
+        assert "agent run --once" in dan.sync_error.command
     assert laptops.link.calls == ["read"]
     assert laptops.open("dan").sync() == laptops.org.state
 
@@ -172,7 +172,7 @@ def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops
     assert dan.sync_if_possible() == whole.state
     laptops.link.org = whole
     assert dan.sync() == whole.state
-    assert dan.stale is None
+    assert dan.sync_error is None
 
 
 @pytest.mark.parametrize("requests_on_the_other_branch", [1, 2, 3, 9])
@@ -186,7 +186,7 @@ def test_a_second_history_is_proved_and_ends_all_signing(
     dan, laptops.link.org = laptops.synced("dan"), other
     assert code_of(dan.sync) == "log.fork"
 
-    (proof,) = dan.replica.forks()
+    (proof,) = dan.replica.split_view_proofs()
     proved = check_split_view_proof(proof, ORIGIN, [secret("log").public])
     assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
     laptops.link.org, later = one, laptops.open("dan")
@@ -264,7 +264,7 @@ def test_a_command_sees_one_state_while_another_process_reads_on(laptops: AgentF
     waiting = laptops.synced("dan")
     laptops.org.ask()
     laptops.synced("dan")
-    assert cases_of(waiting.history, "widget", "1.0") == []
+    assert ceremonies_of(waiting.history, "widget", "1.0") == []
     laptops.link.calls.clear()
     assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.org.state
     assert laptops.link.calls == ["read", "wait"]

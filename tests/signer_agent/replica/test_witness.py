@@ -62,7 +62,7 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     laptops.link.org = without_veto
     assert code_of(alice.sync) == code
     assert len(laptops.link.cosigned) == 1
-    assert bool(alice.replica.forks()) == (code == "log.fork")
+    assert bool(alice.replica.split_view_proofs()) == (code == "log.fork")
 
 
 def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: AgentFactory) -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 from concurrent.futures import ThreadPoolExecutor
 
-from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.ceremony_state import ceremonies_of
 from signer_agent.addon_host import AgentAddOnHost
 from tests.harness.agents import AgentFactory
 from tests.harness.documents import sign
@@ -13,6 +13,6 @@ def test_what_one_thread_of_an_add_on_submits_does_not_change_what_another_is_re
     host, asked = AgentAddOnHost(lambda: laptops.open("dan")), laptops.org.draft("dan")
     with host.log() as (state, history), ThreadPoolExecutor(1) as other:
         other.submit(host.submit, sign(asked, "dan"), ()).result()
-        assert (state.open_ceremonies, cases_of(history, "widget", "1.0")) == ({}, [])
+        assert (state.open_ceremonies, ceremonies_of(history, "widget", "1.0")) == ({}, [])
     with host.log() as (state, _):
         assert [*state.open_ceremonies] == [asked.digest]
