@@ -50,7 +50,7 @@ MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
 MAX_SIDECAR_FILES: Final = 4096
 
-_Response = TypeVar("_Answer", bound=Message)
+_Response = TypeVar("_Response", bound=Message)
 
 
 class GrpcTransport:

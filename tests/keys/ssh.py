@@ -36,7 +36,7 @@ def add_to_agent(directory: Path, answer: str, *words: str) -> None:
 
 
 def find_authenticator() -> str:
-    """Find a library that is installed, or that is unpacked next to a directory on the PATH."""
+    """Find the software security key library, which may be installed or unpacked next to a PATH entry."""
     places = (Path(directory).parent / _SECURITY_KEY for directory in os.get_exec_path())
     found = next((place for place in places if place.exists()), None)
     return str(found.resolve()) if found else pytest.skip("security keys, for want of sk-dummy.so")
