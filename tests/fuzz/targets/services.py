@@ -49,7 +49,7 @@ def _post(answer: bytes) -> None:
 
 def _sign(line: bytes) -> None:
     """A library reads the service's answer, in a process that writes this line."""
-    with TemporaryDirectory() as directory, patch.object(KmsKey, "_ask", lambda *_: line):
+    with TemporaryDirectory() as directory, patch.object(KmsKey, "_request_signature", lambda *_: line):
         Path(directory, "key").write_bytes(secret("log").public.to_pem())
         check_honest(KmsKey(f"hv:log/1#{directory}/key").sign(_PROBE) == _SIGNATURE, line)
 
