@@ -1,7 +1,7 @@
 # The site, which scripts/site builds.  Paths are those of the project: see scripts/site_pages.py.
 site_name: Quorumseal
 hooks: [scripts/site_pages.py]
-use_directory_urls: false # so a link in HTML means what it means on a forge
+use_directory_urls: false # so a link in HTML means what it means on GitHub
 theme:
   name: material
   font: false # no page asks another server
