@@ -6,7 +6,6 @@ through ``dispatch``, which identifies the caller with ``authentication`` and ap
 ``caller_limits``. The request body is read only after that, so an unauthenticated client cannot make the
 server parse or buffer large messages.
 
-``servicer`` has one method for each RPC. It relies on ``statements`` to accept signed statements, on
-``log_paging`` to serve the log with long polling, and on ``records`` to summarize releases. Blocking work
-runs in a thread pool or in the writer thread, and its CPU time is charged to the caller.
+``servicer`` has one method for each RPC. It relies on ``log_paging`` to serve the log with long polling.
+Blocking work runs in a thread pool or in the writer thread, and its CPU time is charged to the caller.
 """

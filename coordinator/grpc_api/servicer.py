@@ -1,28 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements each RPC. The caller is already authenticated, but the request is still untrusted input."""
+"""Implements each RPC. The caller is already authenticated, but the request is still untrusted input.
+
+A signed statement is accepted only together with exactly the attachments that it references. Because
+attachments cannot be uploaded separately, the database never contains orphaned attachments.
+
+The servicer also summarizes releases for clients without a copy of the log, such as dashboards. A client
+cannot verify these records, so it has to trust the coordinator for their contents.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from typing import Any, Final, TypeAlias, TypeVar
 
+from google.protobuf.json_format import ParseDict
 from google.protobuf.message import Message
 
 from coordinator.grpc_api.caller_limits import ConcurrencySlot
 from coordinator.grpc_api.log_paging import LogPager
-from coordinator.grpc_api.records import list_records, read_record
-from coordinator.grpc_api.statements import MAX_ATTACHMENTS, take_statement
 from coordinator.membership.enrollments import check_usable
-from coordinator.membership.membership import Membership, take_enrollment
+from coordinator.membership.membership import Membership, run_maintenance, take_enrollment
 from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
-from coordinator.writer.writer import Writer
+from coordinator.writer.writer import Batch, Writer
 from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import fields
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import check_digest
-from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
+from quorumseal.record.record import digests_to_read, make_record
+from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment, check_attachments
+from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
+from quorumseal.rules.notes import KeyBlock, Unreadable, attachments_of, statement_notes
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.wire.messages import (
@@ -36,6 +48,12 @@ from quorumseal.wire.messages import (
 from quorumseal.wire.transport import PublishedRelease
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
+DEFAULT_PAGE_SIZE: Final = 20
+MAX_PAGE_SIZE: Final = 50
+MAX_ATTACHMENTS: Final = 64
+_QUOTA_EXEMPT_BYTES: Final = 64 << 10
+"""Attachments up to this total size are exempt from the quota, so that the quota cannot prevent a veto."""
+_QUOTA: Final = "attached"
 Answer: TypeAlias = Callable[[Any, ConcurrencySlot], Awaitable[Message]]
 _Result = TypeVar("_Result")
 
@@ -46,6 +64,67 @@ _COSIGN_COST: Final = 1e-3
 """The estimated CPU seconds that the writer needs for one cosignature."""
 _MAX_BATCH_BYTES: Final = MIB
 """The size limit for a response that contains several attachments."""
+
+
+def read_record(
+    transaction: Transaction, state: LogState, product: str, version: str, *, at: datetime
+) -> wire.Record:
+    """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
+    ceremonies = ceremonies_of(transaction, product, version)
+    require(bool(ceremonies), "release.unknown")
+    record = make_record(
+        ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at
+    )
+    return ParseDict(fields(record), wire.Record(), ignore_unknown_fields=True)
+
+
+def list_records(
+    transaction: Transaction, state: LogState, request: wire.ListRecordsRequest, *, at: datetime
+) -> wire.ListRecordsResponse:
+    """Return one page of release records, newest first. The page token is a log position."""
+    count, token = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE), request.page_token
+    require(not token or (token.isascii() and token.isdigit() and len(token) < 16), "message.malformed")
+    before = int(token) if token else None
+    releases = newest_releases(transaction, count, product=request.product or None, before=before)
+    return wire.ListRecordsResponse(
+        records=[
+            read_record(transaction, state, product, version, at=at) for _, product, version in releases
+        ],
+        next_page_token=str(releases[-1][0]) if len(releases) == count else "",
+    )
+
+
+def take_statement(
+    envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
+) -> None:
+    """Log a statement and store its attachments. If the attachments are rejected, nothing is logged."""
+    state_machine = batch.state_machine
+    before = state_machine.state
+    require(before is not None, "coordinator.not_founded")
+    statement = state_machine.submit(envelope)
+    if state_machine.state is before:
+        return  # The statement is a duplicate. Do not restore attachments that were erased since then.
+    check_attachments(statement, [*attachments.values()])
+    # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
+    # refer to attachments.
+    if not isinstance(statement_notes(statement), Unreadable):
+        require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
+    size = sum(len(attachment.data) for attachment in attachments.values())
+    _charge(batch.transaction, statement.signer, size, daily_bytes, at=state_machine.at)
+    for attachment in attachments.values():
+        batch.transaction.put_attachment(attachment)
+    if isinstance(statement, KeyBlock):
+        run_maintenance(batch)
+
+
+def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:
+    if size <= _QUOTA_EXEMPT_BYTES:
+        return
+    today = at.date().isoformat().encode()
+    day, _, counted = (transaction.kv_get(_QUOTA, signer) or b"").partition(b" ")
+    used = size + (int(counted) if day == today else 0)
+    require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
+    transaction.kv_put(_QUOTA, signer, b"%b %d" % (today, used))
 
 
 class CoordinatorServicer:

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The transparency log as it is stored in the database: reading it, extending it, and recovering it.
 
-``head`` loads and advances the log head, which is the latest state together with its signed checkpoint.
-``tree`` stores the Merkle tree and builds inclusion proofs from it, and ``reader`` serves entries to agents
-in pages. An organization can replace its log with a new log, for example after a loss. The entries of all of
-its logs share one table, and each log records the position of its first entry.
+``head`` loads and advances the log head, which is the latest state together with its signed checkpoint. It
+also stores the Merkle tree and builds inclusion proofs from it. ``reader`` serves entries to agents in pages.
+An organization can replace its log with a new log, for example after a loss. The entries of all of its logs
+share one table, and each log records the position of its first entry.
 
 A database that was restored from an old backup must never be extended, because the coordinator would sign a
 second history. ``rollback_detector`` prevents that, with the help of the file in ``high_water_mark``.
 
-The remaining modules serve the operator. ``backup`` copies and restores a database, ``recovery`` imports
+The remaining modules serve the operator. ``backup`` copies and restores a database, ``log_import`` imports
 missing entries from an agent's log export, and ``upgrade`` migrates an older database.
 """

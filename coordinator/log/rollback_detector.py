@@ -25,7 +25,8 @@ from typing import Final
 from coordinator.log.head import LogHead, has_checkpoint, load_head, open_log_checkpoint
 from coordinator.log.high_water_mark import HighWaterMark
 from coordinator.storage.errors import RESTORE
-from coordinator.storage.location import (
+from coordinator.storage.postgresql import is_synchronous
+from coordinator.storage.restore_detection import (
     ANSWERED,
     EXCUSED,
     has_moved,
@@ -33,7 +34,6 @@ from coordinator.storage.location import (
     remember_location,
     remember_promotion,
 )
-from coordinator.storage.replication import is_synchronous
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
 from quorumseal.errors import UserFacingError

@@ -7,6 +7,7 @@ When enough administrators have signed the proposal, the coordinator appends the
 then, all of this data is in the database's key-value store (see ``store``), outside the log.
 
 ``members`` combines the stored data with the active policy to determine who can call the API. ``enrollments``
-and ``proposals`` validate what members submit, and ``operations`` has the changes that the operator's
-commands make. ``membership`` caches the result in a running coordinator and keeps it up to date.
+validates the keys that members submit, and ``operator_changes`` has the changes that the operator's commands
+make. ``membership`` caches the result in a running coordinator and keeps it up to date. It also collects the
+signatures on proposals.
 """

@@ -1,30 +1,208 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Caches the members in a running coordinator, and polls the database for membership changes."""
+"""Caches the members in a running coordinator, and polls the database for membership changes.
 
+This module also collects the policy administrators' signatures on proposals until they are adopted or become
+invalid.
+"""
+
+import logging
 import threading
 from collections.abc import Mapping
 from contextlib import suppress
+from datetime import datetime, timedelta
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head
 from coordinator.membership.enrollments import enroll, retire_credentials, store_sponsored_invitations
 from coordinator.membership.members import Caller, MemberDirectory
-from coordinator.membership.proposals import (
-    adopt_first_valid,
-    complete_proposals,
-    maintain_proposals,
-    take_proposal,
+from coordinator.membership.store import (
+    MembershipSnapshot,
+    StoredProposal,
+    find_version,
+    load_membership,
+    put,
+    remove,
 )
-from coordinator.membership.store import MembershipSnapshot, find_version, load_membership
+from coordinator.process.logging_setup import log_fields
 from coordinator.process.threads import Worker
+from coordinator.storage.storage import Transaction
+from coordinator.writer.batch import LogKeys
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.frozen import Frozen
-from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.proposals import Proposal, open_enrollment
+from quorumseal.frozen import Frozen, replace
+from quorumseal.governance.bootstrap import draft_first_policy, read_initial_signers
+from quorumseal.governance.facts import PolicyError
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.policy_text.errors import explain_policy_error
+from quorumseal.proofs.signatures.dsse import Envelope, Signature
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.proposals import (
+    Proposal,
+    awaited_signers,
+    check_valid_successor,
+    merge_proposals,
+    open_enrollment,
+)
+from quorumseal.rules.state import LogState
+from quorumseal.rules.state_machine import CoordinatorStateMachine
 
+MAX_PROPOSALS_PER_CALLER: Final = 3
+"""The per-caller limit. Exceeding it evicts the caller's oldest proposal, unless others also sent it."""
+MAX_NEW_PROPOSAL_BYTES: Final = 2 << 20
+PROPOSAL_LIFETIME: Final = timedelta(days=30)
+_log = logging.getLogger(__name__)
 _POLL_SECONDS: Final = 0.4
 """The polling interval. It is shorter than an unknown caller's delay, so a new invitation works at once."""
+
+
+def take_proposal(
+    transaction: Transaction,
+    members: MemberDirectory,
+    sent: Proposal,
+    keys: LogKeys,
+    *,
+    account: str,
+    at: datetime,
+) -> None:
+    """Add valid signatures to a stored proposal, or store a new proposal that an administrator has signed."""
+    state, name = members.state, digest_of(sent.policy_payload)
+    if state is not None and name in state.policy.lineage:
+        return  # The policy is already adopted, so this is a retry after a lost response.
+    stored = members.snapshot.proposals.get(name)
+    if stored is not None:
+        # Only the policy's digest was matched, so take nothing but the signatures from the request.
+        signed = replace(
+            stored.proposal, root_signatures=sent.root_signatures, policy_signatures=sent.policy_signatures
+        )
+        merged = merge_proposals(stored.proposal, signed, state)
+        if stored.accounts and account not in stored.accounts:
+            _make_room(transaction, members, account)
+            stored = replace(stored, accounts=(*stored.accounts, account))
+        put(transaction, name, replace(stored, proposal=merged))
+        return
+
+    if state is None:  # Only the coordinator can draft the first policy.
+        raise QuorumsealError("proposal.stale")
+    check_valid_successor(sent, state, transaction)  # This also bounds the cost of verifying signatures.
+    sent = _with_valid_signatures(sent, state)
+    require(at < sent.policy.expires, "proposal.expired", expired=sent.policy.expires)
+    size = len(canonical_json(sent.to_json()))
+    require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
+    require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
+    _make_room(transaction, members, account)
+    put(transaction, name, StoredProposal(proposal=sent, at=at, accounts=(account,)))
+
+
+def _make_room(transaction: Transaction, members: MemberDirectory, account: str) -> None:
+    proposals = members.snapshot.proposals
+    own = sorted((proposal.at, name) for name, proposal in proposals.items() if account in proposal.accounts)
+    for _, oldest in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :]:
+        if others := tuple(sender for sender in proposals[oldest].accounts if sender != account):
+            put(transaction, oldest, replace(proposals[oldest], accounts=others))
+        else:
+            remove(transaction, StoredProposal, oldest)
+
+
+def complete_proposals(members: MemberDirectory) -> list[Proposal]:
+    """Return the fully signed proposals. Those for a new log come first, since the old log may be stuck."""
+    complete = []
+    for stored in sorted(members.snapshot.proposals.values(), key=lambda stored_proposal: stored_proposal.at):
+        with suppress(QuorumsealError):
+            if _has_enough_signatures(stored.proposal, members.state) and not awaited_signers(
+                stored.proposal, members.state
+            ):
+                complete.append(stored.proposal)
+    origin = None if members.state is None else members.state.policy.log.origin
+    return sorted(complete, key=lambda proposal: proposal.policy.log.origin == origin)
+
+
+def _has_enough_signatures(proposal: Proposal, state: LogState | None) -> bool:
+    """Count signatures without verifying them, so that a minority cannot keep the writer busy verifying."""
+    return state is None or len(_current_root_signatures(proposal)) >= count_seats(state.root.quorum)
+
+
+def _current_root_signatures(proposal: Proposal) -> tuple[Signature, ...]:
+    return proposal.root_signatures if proposal.root_payload else proposal.policy_signatures
+
+
+def adopt_first_valid(
+    state_machine: CoordinatorStateMachine, complete: list[Proposal], keys: LogKeys
+) -> None:
+    """Adopt the first of the fully signed proposals that is still valid, if any."""
+    for proposal in complete:
+        with suppress(QuorumsealError):  # The proposal is stale or expired, or its log key is missing.
+            keys.key_for(proposal.policy.log)
+            state_machine.adopt_policy(proposal)
+            return
+
+
+def maintain_proposals(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
+    """Delete stale proposals, and draft the first policy once all initial signers have enrolled."""
+    if members.state is None:
+        _draft_first_policy(transaction, members, at=at)
+        return
+    for name, stored in members.snapshot.proposals.items():
+        try:
+            require(not stored.accounts or at < stored.at + PROPOSAL_LIFETIME, "proposal.stale")
+            _check_again(stored, members.state, transaction)
+        except QuorumsealError as error:
+            if not error.code.endswith(".unreadable"):  # An upgraded coordinator can still adopt it.
+                remove(transaction, StoredProposal, name)
+
+
+def _check_again(stored: StoredProposal, state: LogState, transaction: Transaction) -> None:
+    """Revalidate a stored proposal if it starts a new log, or if the policy has changed since it arrived."""
+    proposal, policy = stored.proposal, stored.proposal.policy
+    if (policy.log.origin, policy.history) != (state.policy.log.origin, state.policy.lineage):
+        check_valid_successor(proposal, state, transaction)
+
+
+def _draft_first_policy(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
+    bootstrap = members.snapshot.bootstrap
+    if bootstrap is None:
+        return
+    _, founders = read_initial_signers(bootstrap.policy_file)
+    enrolled = {
+        enrollment.name: enrollment for enrollment in members.enrollments if enrollment.key is not None
+    }
+    enrollments = [enrolled[name] for name in founders if name in enrolled]
+    source = digest_of(
+        canonical_json([bootstrap.to_json(), *(enrollment.digest for enrollment in enrollments)])
+    )
+    for name, stored in members.snapshot.proposals.items():
+        if stored.drafted_from == source and at < stored.at + PROPOSAL_LIFETIME:
+            return
+        remove(transaction, StoredProposal, name)
+    if len(enrollments) < len(founders):
+        return
+    try:
+        draft = draft_first_policy(
+            bootstrap.policy_file, enrollments, origin=bootstrap.origin, log_key=bootstrap.log_key, at=at
+        )
+    except QuorumsealError as error:
+        message = explain_policy_error(error) if isinstance(error, PolicyError) else error
+        _log.error("Cannot draft the first policy: %s", message, extra=log_fields(reason=error))
+    else:
+        put(transaction, draft.policy.digest, StoredProposal(proposal=draft, at=at, drafted_from=source))
+
+
+def _with_valid_signatures(proposal: Proposal, state: LogState) -> Proposal:
+    """Drop invalid signatures, and require at least one signature from a current policy administrator.
+
+    Signatures from the administrators that the proposal itself names are not enough, because anyone can name
+    themselves.
+    """
+    valid = merge_proposals(None, proposal, state)
+    require(bool(_current_root_signatures(valid)), "proposal.not_signed")
+    return valid
+
+
+def _holds_key(keys: LogKeys, proposal: Proposal) -> bool:
+    with suppress(QuorumsealError):
+        keys.key_for(proposal.policy.log)
+        return True
+    return False
 
 
 class _DatabaseRead(Frozen):

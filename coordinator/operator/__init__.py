@@ -6,8 +6,7 @@ Each ``*_command`` module implements one command. ``init_command`` creates a dat
 ``doctor_checks`` has the coordinator's diagnostics, and ``try_command`` runs a demo of a whole release.
 
 ``backup_command`` and ``restore_command`` handle disaster recovery. ``restore`` loads backups and log exports
-into the database, and ``published_status`` checks that the result is not missing anything that consumers have
-already seen.
+into the database, and checks that the result is not missing anything that consumers have already seen.
 
 The operator cannot change the policy. To rotate the log key (``rotate_key_command``) or to start a new log,
 the operator stores a proposal (``log_proposals``), which takes effect only when the policy administrators

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Final
 
-from coordinator.membership.operations import invite
+from coordinator.membership.operator_changes import invite
 from coordinator.membership.store import INVITATION_LIFETIME
 from coordinator.process.server_certificate import read_tls
 from coordinator.server.settings import CoordinatorSettings

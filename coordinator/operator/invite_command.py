@@ -6,7 +6,7 @@ from argparse import ArgumentParser
 from contextlib import closing
 from typing import Final
 
-from coordinator.membership.operations import withdraw
+from coordinator.membership.operator_changes import withdraw
 from coordinator.operator.invitations import INVITATION_LIMITS, draw_invitations, invite_all
 from coordinator.server.bootstrap import store_first_policy_draft
 from coordinator.server.database_checks import check_database

@@ -5,7 +5,7 @@ import os
 from datetime import UTC, datetime
 
 from coordinator.log.head import load_head
-from coordinator.membership.operations import put_drafted
+from coordinator.membership.operator_changes import put_drafted
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage
 from quorumseal.cli.prompts import read_passphrase

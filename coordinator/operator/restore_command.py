@@ -21,16 +21,14 @@ from coordinator.operator.new_data_dir import (
     open_unused_database,
     read_layout,
 )
-from coordinator.operator.published_status import (
-    compare_with_published,
-    find_status_files,
-    is_status_file,
-)
 from coordinator.operator.restore import (
     RestoreResult,
     check_stopped,
+    compare_with_published,
     continue_without,
     find_organization,
+    find_status_files,
+    is_status_file,
     is_stopped,
     restore,
 )

@@ -1,13 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ``quorumseal coordinator run`` command, which runs the server in the foreground."""
+"""The ``quorumseal coordinator run`` command, which runs the server in the foreground.
+
+The command sends status notifications to systemd, for the service in ``deploy/quorumseal-
+coordinator.service``.
+"""
 
 import gc
 import json
 import logging
+import os
 import signal
+import socket
 import sys
 import time
 from argparse import ArgumentParser
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from coordinator.process.logging_setup import configure_logging
@@ -18,7 +25,6 @@ from coordinator.server.settings import (
     in_directory,
     read_settings,
 )
-from coordinator.server.systemd import notify_systemd
 from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.record.severity import Severity
@@ -38,6 +44,17 @@ A database from an older version is backed up and then upgraded automatically.""
 
 _POLL_SECONDS: Final = 0.1
 _log = logging.getLogger(__name__)
+
+
+def notify_systemd(*lines: str) -> None:
+    """Send lines such as ``READY=1`` to systemd. Do nothing if ``$NOTIFY_SOCKET`` is not set."""
+    address = os.environ.get("NOTIFY_SOCKET", "")
+    if not address.startswith(("/", "@")):
+        return
+    # The name of an abstract socket starts with a NUL byte, which the environment variable writes as @.
+    address = "\0" + address[1:] if address.startswith("@") else address
+    with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
+        notify_socket.sendto("\n".join(lines).encode(), os.fsencode(address))
 
 
 class Options(CommandOptions, DataDirOption):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prometheus metrics that are updated as events occur. ``coordinator.server.metrics`` has the gauges."""
+"""Prometheus metrics that are updated as events occur. The monitoring server has the gauges."""
 
 from collections.abc import Callable
 from enum import StrEnum, auto

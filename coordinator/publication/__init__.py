@@ -2,9 +2,8 @@
 """Publishes the files that consumers need to verify a release: bundles and the status file.
 
 Bundles and the status file are derived from the log, so they can be regenerated at any time. ``documents``
-builds them, and ``directory`` writes files atomically. ``bundle_writer`` runs one thread for each publish
-directory, which follows the log head and writes whatever is missing. It also returns the same files to agents
-that request them over the API.
+builds them. ``bundle_writer`` runs one thread for each publish directory, which follows the log head and
+writes whatever is missing. It also returns the same files to agents that request them over the API.
 
 ``addon_store`` holds the state of add-ons, and the extra files that they publish next to a bundle, such as
 signatures for other tools.

@@ -7,8 +7,7 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Final
 
-from coordinator.log.head import LogHead
-from coordinator.log.tree import prove
+from coordinator.log.head import LogHead, prove
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.kernel.documents import write_file, write_payload

@@ -6,6 +6,5 @@ database if needed, validates it with ``database_checks``, and starts the writer
 API, and the add-ons. Until the organization has been created, ``bootstrap`` supplies the draft of the first
 policy. Add-ons reach the coordinator only through ``addon_host``.
 
-``monitoring_server`` serves health checks and the Prometheus ``metrics`` over HTTP, and ``systemd`` tells the
-service manager when the server is ready.
+``monitoring_server`` serves health checks and the Prometheus metrics over HTTP.
 """

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from coordinator.grpc_api.statements import take_statement
+from coordinator.grpc_api.servicer import take_statement
 from coordinator.log.head import LogHead, load_head
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.members import MemberDirectory

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads ``policy.toml`` from the data directory as the draft of the policy that the initial signers sign."""
 
-from coordinator.membership.operations import store_bootstrap_config
+from coordinator.membership.operator_changes import store_bootstrap_config
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.errors import FormatError, UserFacingError

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from coordinator.log.head import load_head
 from coordinator.log.rollback_detector import find_rollback
-from coordinator.membership.operations import read_pending
+from coordinator.membership.operator_changes import read_pending
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import UserFacingError

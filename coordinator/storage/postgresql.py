@@ -3,19 +3,24 @@
 
 This module keeps no session state between transactions, because a connection pooler such as PgBouncer may run
 each transaction in a different session.
+
+This module also has the queries about PostgreSQL's streaming replication. Replication at a lower layer, such
+as a managed service's replicated storage, cannot be detected here.
 """
 
 import os
+import secrets
 import socket
 from collections.abc import Iterator, Mapping, MutableSet
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 from weakref import WeakSet
 
-from sqlalchemy import Connection, Engine, create_engine, event
+from sqlalchemy import Connection, Engine, create_engine, delete, event, insert
 from sqlalchemy.engine import URL
 
 from coordinator.storage.errors import StorageFailedError
+from coordinator.storage.tables import papers
 from quorumseal.errors import UserFacingError
 
 MAX_SILENCE_SECONDS: Final = 5
@@ -35,6 +40,12 @@ WRITE_TIMEOUTS: Final = {
     "tcp_user_timeout": MAX_SILENCE_SECONDS,
 }
 """Timeouts for write transactions, in seconds. They keep a frozen client from blocking other clients."""
+_IS_SYNCHRONOUS: Final = """
+    SELECT current_setting('synchronous_standby_names') <> ''
+    AND current_setting('synchronous_commit') NOT IN ('off', 'local')"""
+_COUNT_REPLICAS: Final = f"""
+    SELECT count(*) FROM pg_stat_replication
+    WHERE sync_state IS DISTINCT FROM 'async' OR NOT ({_IS_SYNCHRONOUS})"""  # noqa: S608 - constants
 
 
 class PostgresConnections:
@@ -99,3 +110,34 @@ def closed_on_error(connection: Any) -> Iterator[None]:
     except BaseException:
         connection.close()
         raise
+
+
+def is_synchronous(connection: Connection) -> bool:
+    """Return whether the database waits for a replica to receive each commit before it reports success."""
+    return connection.dialect.name == "postgresql" and bool(
+        connection.exec_driver_sql(_IS_SYNCHRONOUS).scalar()
+    )
+
+
+def count_replicas(connection: Connection) -> int:
+    """Return the number of connected replicas. With synchronous replication, asynchronous ones are excluded.
+
+    A user without ``pg_read_all_stats`` cannot see a replica's state. In that case, every replica is counted.
+    """
+    if connection.dialect.name != "postgresql":
+        return 0
+    return int(connection.exec_driver_sql(_COUNT_REPLICAS).scalar_one())
+
+
+def force_replication(connection: Connection) -> None:
+    """Make this transaction's commit wait until everything that it has read is replicated.
+
+    PostgreSQL can expose a commit that no replica has, for example after it terminated the session that was
+    waiting for the replica. Only a transaction that writes data waits for the replica, so this function
+    inserts and deletes a row. Because replication preserves order, all earlier commits are then replicated
+    too.
+    """
+    if connection.dialect.name == "postgresql":
+        probe = {"kind": "replication probe", "name": secrets.token_hex(16)}
+        connection.execute(insert(papers), {**probe, "data": b""})
+        connection.execute(delete(papers).filter_by(**probe))

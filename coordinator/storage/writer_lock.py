@@ -33,8 +33,7 @@ from coordinator.process.clock import LogClock, elapsed_clock
 from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
 from coordinator.storage.errors import CannotWriteError, StandbyError
-from coordinator.storage.postgresql import WRITE_TIMEOUTS
-from coordinator.storage.replication import force_replication, is_synchronous
+from coordinator.storage.postgresql import WRITE_TIMEOUTS, force_replication, is_synchronous
 from coordinator.storage.sessions import (
     FOLLOWER_LOCK,
     PROGRAM_NAME,

@@ -54,7 +54,7 @@ to the operator.
   create a second history.
 * Another clock contradicts this server's clock (see ``coordinator.process.clock``). An entry's timestamp
   decides whether a decision met its deadline.
-* The coordinator does not have the log key that the policy names (see ``log_keys``).
+* The coordinator does not have the log key that the policy names (see ``batch``).
 
 After startup, the writer also appends nothing until one caller's clock has agreed with the server's clock.
 

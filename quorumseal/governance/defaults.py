@@ -6,8 +6,8 @@ from datetime import timedelta
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.governance.eligible_approvers import indispensable_approvers
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.governance.satisfiability import indispensable_approvers
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer

@@ -9,14 +9,14 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
-from quorumseal.governance.eligible_approvers import (
+from quorumseal.governance.facts import PolicyNotice, notice
+from quorumseal.governance.policy_config import witnesses_of
+from quorumseal.governance.satisfiability import (
     can_reach_quorum,
     indispensable_approvers,
     requesters_needed_to_approve,
     rules_for,
 )
-from quorumseal.governance.facts import PolicyNotice, notice
-from quorumseal.governance.policy_config import witnesses_of
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 

@@ -7,6 +7,6 @@ Text written by someone else, such as a file name or a requester's reason, must 
 ``formatting`` and ``times`` format counts, lists of names, sizes, and dates.
 
 The remaining modules draw complete screens. ``record_screen`` draws a release record (see
-``quorumseal.record``) with the help of ``summary_line``, ``findings_screen``, and ``timeline_screen``.
-``error_screen`` draws the error that ends a failed command.
+``quorumseal.record``) with its findings and its timeline, and starts it with the sentence from
+``summary_line``. ``error_screen`` draws the error that ends a failed command.
 """

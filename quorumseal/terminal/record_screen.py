@@ -3,34 +3,43 @@
 
 A screen starts with the release's status, continues with details such as findings and approvals, and ends
 with the commands that the viewer can run next.
+
+A release's timeline uses the timestamps that are recorded in the log.
+
+The findings of a review are ordered from most to least severe. Findings from the local computer are printed
+as ordinary output. Findings that other signers reported are untrusted, so they are quoted behind a ``│``. No
+screen ever states that a release is safe.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachments import REVIEWER_SPECIFIC_WARNINGS
+from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
 from quorumseal.record.record import ReleaseRecord, ReleaseState
-from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord
+from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
-from quorumseal.record.timeline import REPORTED
+from quorumseal.record.timeline import REPORTED, TimelineEvent
 from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.terminal.findings_screen import draw_findings as draw_findings
-from quorumseal.terminal.findings_screen import draw_shared_findings
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import Viewer as Viewer
 from quorumseal.terminal.summary_line import awaited_text, next_commands, request_line, verdict_phrase
 from quorumseal.terminal.summary_line import verdict_line as verdict_line
-from quorumseal.terminal.timeline_screen import draw_timeline
-from quorumseal.terminal.times import duration_text
-from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal.terminal.times import day_text, duration_text, time_text
+from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
 
 MAX_SHOWN_FILES: Final = 8
 _MAX_NAME_COLUMNS: Final = 28
+MAX_SHOWN_EVENTS: Final = 30
+MAX_INFORMATIONAL_FINDINGS: Final = 4
+MAX_FINDINGS_WITH_QUOTES: Final = 5
+"""Both limits apply per group of signers, so that one signer cannot push other output off the screen."""
 
 
 def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False) -> None:
@@ -265,3 +274,65 @@ def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
             ("Witnessed by", names_text(record.witnesses)),
         ]
     )
+
+
+def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: bool = False) -> None:
+    """Draw the most recent events, or all events if ``whole`` is true."""
+    shown = events if whole else events[-MAX_SHOWN_EVENTS:]
+    screen.line("Timeline (UTC)")
+    if earlier := len(events) - len(shown):
+        screen.add(f"{count_text(earlier, 'earlier event')} (use --explain to see all events)")
+    width, day = max((len(day_text(event.at)) for event in shown), default=0), ""
+    for event in shown:
+        before, day = day, day_text(event.at)
+        label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"
+        screen.item(label, event_text(event))
+        if event.wrote is not None:
+            screen.quote(event.wrote, indent=" " * (len(label) + 4), max_lines=6)
+
+
+def event_text(event: TimelineEvent) -> str:
+    """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
+    accepted = f" (accepted {count_text(len(event.despite), 'warning')})" if event.despite else ""
+    until = "" if event.until is None else f" to {time_text(event.until)}"
+    return f"{event.who} {event.description}{accepted}{until}" if event.who else event.description
+
+
+def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:
+    """Draw the local computer's findings exactly as ``write_findings`` would record them for signing."""
+    for finding in arrange_findings(found):
+        screen.say(finding.mark, visible(finding.says), indent=GAP)
+        for quote in finding.quotes:
+            screen.quote(_one_line(quote), indent=GAP * 2, max_lines=32)
+
+
+def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: str | None) -> None:
+    """Draw the findings that are attached to signed decisions, grouped by the people who signed them."""
+    by_signers: dict[tuple[str, ...], list[Finding]] = defaultdict(list)
+    for shared_finding in shared:
+        by_signers[shared_finding.signed_by].append(shared_finding.finding)
+    for signers, findings in by_signers.items():
+        screen.line()
+        screen.line(f"Findings signed by {names_text(signers, you=you)}")
+        informational = [finding for finding in findings if finding.is_informational][
+            :MAX_INFORMATIONAL_FINDINGS
+        ]
+        shown = [finding for finding in findings if not finding.is_informational] + informational
+        for number, finding in enumerate(shown):
+            _draw_untrusted_finding(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
+        if hidden := len(findings) - len(shown):
+            more = count_text(hidden, "more informational finding")
+            screen.say(Severity.FACT, f"{more} (use --json to see all findings)", indent=GAP)
+
+
+def _draw_untrusted_finding(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:
+    if finding == MISSING_FINDINGS:
+        screen.say(finding.mark, finding.says, indent=GAP)
+        return
+    screen.quote(_one_line(finding.says), mark=finding.mark, max_lines=3)
+    for quote in finding.quotes if with_quotes else ():
+        screen.quote(GAP + _one_line(quote), indent=GAP * 2, max_lines=2)
+
+
+def _one_line(text: str) -> str:
+    return text.replace("\n", " ")

@@ -7,7 +7,7 @@ from typing import Final
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument
 from signer_agent.review.rejection import reject
-from signer_agent.signing.text_attachments import read_text
+from signer_agent.signing.statements import read_text
 
 ABOUT: Final = """\
 Reject a request. A rejection is final, and it withdraws any approval that you

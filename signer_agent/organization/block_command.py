@@ -26,8 +26,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
-from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
-from signer_agent.signing.text_attachments import read_text
+from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 
 ABOUT = """\
 Block a signer's keys, so that the coordinator rejects them immediately.

@@ -27,12 +27,11 @@ from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
-from signer_agent.organization.join_confirmation import JoinConfirmation
+from signer_agent.organization.join_confirmation import JoinConfirmation, check_any_code, check_code_of_policy
 from signer_agent.organization.key_selection import KeyOptions, KeySelectionOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_policy_context
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_pending_proposal
-from signer_agent.organization.verification_codes import check_any_code, check_code_of_policy
 from signer_agent.signing.pending_proposals import open_proposals
 
 ABOUT: Final = """\

@@ -2,9 +2,8 @@
 """Implements the commands that create and manage requests.
 
 ``request``, ``break-glass``, ``hold``, and ``revoke`` each create a request, and share the same steps:
-``drafts`` builds the unsigned request, ``request_screen`` displays it, and ``submission`` asks for
-confirmation and then signs and sends it. ``extend``, ``remind``, ``cancel``, and ``report`` sign a statement
-about an existing request.
+``drafts`` builds the unsigned request, and ``submission`` displays it, asks for confirmation, and then signs
+and sends it. ``extend``, ``remind``, ``cancel``, and ``report`` sign a statement about an existing request.
 
 ``reapproval`` implements ``--reapprove``, which repeats many requests or approvals at once after a key is
 revoked or the policy changes. It uses ``resumption`` for requests that a policy change interrupted.

@@ -8,7 +8,7 @@ from quorumseal.errors import UserFacingError
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, request_option
 from signer_agent.review.rejection import reject
-from signer_agent.signing.text_attachments import read_text
+from signer_agent.signing.statements import read_text
 
 ABOUT: Final = """\
 Cancel a request that you made, or that a machine signer made on your behalf.

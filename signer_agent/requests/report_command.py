@@ -9,8 +9,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, select_by_prefix
-from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
-from signer_agent.signing.text_attachments import read_text
+from signer_agent.signing.statements import attach, check_draft, now, read_text, sign_and_send
 
 ABOUT: Final = """\
 Submit the incident report for a break-glass release. While a report is

@@ -152,7 +152,8 @@ def check_approvable(files: LocalArtifacts, reject_command: str | None) -> None:
         check_images(files.images, reject_command)
     for file in files.hashed:
         if not file.matches:
-            reason = f"Nothing was signed, because {quote_untrusted_name(_source(file))} does not match the requested hash"
+            source = quote_untrusted_name(_source(file))
+            reason = f"Nothing was signed, because {source} does not match the requested hash"
             next_step = "Check that you specified the correct file."
             next_step += " If your copy is correct, reject the request:" if reject_command else ""
             raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")

@@ -2,8 +2,8 @@
 """Runs the agent as a long-lived service, and diagnoses problems with it.
 
 ``run_command`` implements ``quorumseal agent run``, which updates the replica and cosigns the log in a loop.
-After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and
-``activity_reporter`` prints what changed and what is waiting for the signer.
+After each update, ``auto_approval`` lets a machine signer approve releases that match its own builds, and the
+command prints what changed and what is waiting for the signer.
 
 ``autostart`` configures systemd or launchd to start the service at login. ``doctor_checks`` contains the
 checks that ``quorumseal doctor`` runs for an agent.

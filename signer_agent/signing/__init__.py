@@ -2,8 +2,8 @@
 """Signing steps that several commands share.
 
 A command builds an unsigned statement, called a draft. ``statements`` checks the draft against the rules,
-signs it, and sends it to the coordinator. ``text_attachments`` validates the text that a signer can attach,
-such as the reason for a rejection.
+signs it, and sends it to the coordinator. It also validates the text that a signer can attach, such as the
+reason for a rejection.
 
 Two modules support policy changes. ``pending_proposals`` finds the valid proposals that are waiting for
 signatures, and ``release_keys`` checks that the holders of release keys have received the active policy.

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks, signs, and sends draft statements, such as requests, approvals, and rejections."""
+"""Checks, signs, and sends draft statements, such as requests, approvals, and rejections.
+
+This module also validates and attaches the text that a signer adds to a statement, such as a reason or a
+comment.
+"""
 
 import os
+from argparse import ArgumentTypeError
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TypeVar
@@ -11,9 +16,11 @@ from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, wr
 from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.record.attachments import MAX_TEXT_CHARS
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.state import LogState
+from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
 
 _Statement = TypeVar("_Statement", bound=Statement)
@@ -66,3 +73,20 @@ def _subjects_of(draft: Statement, about: Request | None) -> Sequence[Subject]:
     if about is None or about.digest != draft.request:
         raise ValueError("an approval requires the request that it refers to")
     return about.approval_subjects
+
+
+def read_text(typed: str) -> str:
+    """Validate text that other signers must be able to see in full. Use this as an argparse ``type``."""
+    text = typed.strip()
+    if text in ("", "TEXT"):  # Suggested commands contain the placeholder TEXT, which users may paste as is.
+        raise ArgumentTypeError("enter your own text, which must not be empty or the placeholder TEXT")
+    if len(text) > MAX_TEXT_CHARS:
+        raise ArgumentTypeError(f"the text must be at most {MAX_TEXT_CHARS:,} characters long")
+    if any(is_invisible(char) and char not in "\n\t" for char in text):
+        raise ArgumentTypeError("the text must not contain invisible characters")
+    return text
+
+
+def attach_text(text: str | None) -> Attachment | None:
+    """Return the text as a salted attachment, or None if there is no text."""
+    return None if text is None else attach(text.encode())

@@ -70,6 +70,6 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     unwanted = {
         "quorumseal.kernel.witness_state",
         "quorumseal.system.http_client",
-        "quorumseal.consumer.manifest",
+        "quorumseal.consumer.manifest_command",
     }
     assert not loaded.keys() & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}

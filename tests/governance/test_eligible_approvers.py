@@ -4,7 +4,7 @@
 from itertools import combinations_with_replacement
 
 from quorumseal.frozen import replace
-from quorumseal.governance.eligible_approvers import can_reach_quorum, indispensable_approvers
+from quorumseal.governance.satisfiability import can_reach_quorum, indispensable_approvers
 from quorumseal.kernel.signers import Signer
 from tests.governance.harness import first_proposal
 from tests.harness.documents import need

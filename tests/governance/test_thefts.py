@@ -247,7 +247,7 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
         opened.append(arguments)
         return open_cosignature(*arguments)
 
-    monkeypatch.setattr("quorumseal.governance.commit_times.open_cosignature", count_and_open)
+    monkeypatch.setattr("quorumseal.governance.policy_context.open_cosignature", count_and_open)
     policy_context = org.memory
     assert (
         policy_context.head_before(theft, set())

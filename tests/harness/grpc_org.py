@@ -10,7 +10,7 @@ import grpc
 import pytest
 
 from coordinator.grpc_api.api_server import ApiServer
-from coordinator.membership.operations import invite
+from coordinator.membership.operator_changes import invite
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.process.server_certificate import make_self_signed

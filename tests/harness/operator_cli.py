@@ -9,7 +9,7 @@ from typing import Final
 
 from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
 from coordinator.storage.engines import Engines
-from coordinator.storage.location import remember_location
+from coordinator.storage.restore_detection import remember_location
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.wire.transfer_files import Item, write_transfer_file
 from quorumseal.wire.transport import LogPage

@@ -18,7 +18,7 @@ from coordinator.log import rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
 from quorumseal.governance import changes
-from quorumseal.governance.commit_times import CommitTimes
+from quorumseal.governance.policy_context import CommitTimes
 from quorumseal.rules import index_keys, renewal, state
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import listed_keys

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.head import load_head
-from coordinator.log.recovery import import_log, organization_in
+from coordinator.log.log_import import import_log, organization_in
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
 from quorumseal.rules.attachments import Attachment
@@ -46,7 +46,7 @@ def pages(source: DatabaseOrg) -> list[LogPage]:
 def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("coordinator.log.recovery._ENTRIES_PER_WRITE", 3)
+    monkeypatch.setattr("coordinator.log.log_import._ENTRIES_PER_WRITE", 3)
     assert organization_in([TEXT, *pages]) == "acme"
     transfers: list[Sequence[Item]] = [pages[:1], [*pages, TEXT], pages, pages[:1]]
     for items in transfers:

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.backup import restore_backup, write_backup
-from coordinator.log.recovery import import_log
+from coordinator.log.log_import import import_log
 from coordinator.log.rollback_detector import find_rollback
-from coordinator.storage.location import remember_location
+from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.wire.transport import LogPage

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from coordinator.membership.operations import withdraw
+from coordinator.membership.operator_changes import withdraw
 from coordinator.membership.store import INVITATION_LIFETIME
 from quorumseal.frozen import replace
 from quorumseal.rules.policy_settings import AgentKey

@@ -3,8 +3,8 @@
 
 import pytest
 
-from coordinator.membership.proposals import adopt_first_valid
-from coordinator.writer.log_keys import LogKeys
+from coordinator.membership.membership import adopt_first_valid
+from coordinator.writer.batch import LogKeys
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
@@ -43,7 +43,7 @@ def test_an_oversized_proposal_is_not_kept(served: GrpcOrg, monkeypatch: pytest.
     transport, proposal = served.link("dan"), served.propose("alice")
     # Only tens of thousands of inherited outcomes would reach the real limit.
     limit = len(proposal.policy_payload)
-    monkeypatch.setattr("coordinator.membership.proposals.MAX_NEW_PROPOSAL_BYTES", limit)
+    monkeypatch.setattr("coordinator.membership.membership.MAX_NEW_PROPOSAL_BYTES", limit)
     assert error_of(transport.put_proposal, proposal).code == "proposal.too_large"
     assert transport.get_pending().proposals == ()
 

@@ -6,13 +6,13 @@ import pytest
 
 from coordinator.log.head import LogHead
 from coordinator.membership.members import MemberDirectory
-from coordinator.membership.operations import put_drafted, store_bootstrap_config
-from coordinator.membership.proposals import (
+from coordinator.membership.membership import (
     MAX_PROPOSALS_PER_CALLER,
     PROPOSAL_LIFETIME,
     complete_proposals,
     maintain_proposals,
 )
+from coordinator.membership.operator_changes import put_drafted, store_bootstrap_config
 from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import suggest_policy_file
@@ -189,7 +189,7 @@ def test_a_proposal_that_waits_is_not_verified_again(
     with served.storage.writing() as transaction, monkeypatch.context() as patch:
         members, costly = MemberDirectory(load_membership(transaction), served.state), list[object]()
         for name in "check_valid_successor", "merge_proposals", "awaited_signers":
-            patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
+            patch.setattr(f"coordinator.membership.membership.{name}", lambda *given: costly.append(given))
         maintain_proposals(transaction, members, at=now())
         assert (complete_proposals(members), costly, len(load_membership(transaction).proposals)) == (
             [],

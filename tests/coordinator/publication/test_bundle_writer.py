@@ -9,8 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.publication.directory import PublishDirectory
+from coordinator.publication.bundle_writer import BundleWriter, PublishDirectory
 from quorumseal.kernel.status import open_status
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from tests.harness.database_org import DatabaseOrg, eventually, refuses

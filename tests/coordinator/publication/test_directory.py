@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.publication.directory import PublishDirectory
+from coordinator.publication.bundle_writer import PublishDirectory
 from quorumseal.errors import UserFacingError
 
 

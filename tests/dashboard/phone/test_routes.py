@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from coordinator.membership.operations import invite
+from coordinator.membership.operator_changes import invite
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey

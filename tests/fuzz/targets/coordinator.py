@@ -26,14 +26,14 @@ from coordinator.grpc_api.authentication import Authenticator
 from coordinator.grpc_api.caller_limits import ConcurrencySlot
 from coordinator.grpc_api.dispatch import CallDispatcher
 from coordinator.grpc_api.servicer import CoordinatorServicer
-from coordinator.log.recovery import import_log
+from coordinator.log.log_import import import_log
 from coordinator.membership.membership import Membership, run_maintenance
 from coordinator.membership.store import EnrollmentCredential, put
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from coordinator.storage.location import remember_location
+from coordinator.storage.restore_detection import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.errors import QuorumsealError

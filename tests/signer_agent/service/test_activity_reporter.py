@@ -6,7 +6,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
-from signer_agent.service.activity_reporter import ActivityReporter
+from signer_agent.service.run_command import ActivityReporter
 from tests.harness.agents import AgentFactory
 
 

@@ -12,10 +12,9 @@ from typing import Final
 
 from coordinator.log.head import LogHead, load_head, move_head, open_log_checkpoint
 from coordinator.log.rollback_detector import find_rollback as find_rollback
-from coordinator.storage.label_cache import LabelCache
-from coordinator.storage.location import forget_location, has_moved
+from coordinator.storage.restore_detection import forget_location, has_moved
 from coordinator.storage.storage import Storage
-from coordinator.storage.transaction import Transaction
+from coordinator.storage.transaction import LabelCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.rules.attachments import Attachment
