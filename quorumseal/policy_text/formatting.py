@@ -109,7 +109,7 @@ def _members_text(roles: Set[str]) -> str:
 
 def rule_text(rule: Rule) -> str:
     """Describe every field of a rule in complete sentences, except for its action and products."""
-    requester = "which can include" if rule.requester_counts else "not counting"
+    requester = "who can include" if rule.requester_counts else "not counting"
     requesters_veto = rule.veto == rule.requesters
     sentences = [
         rule.lasts and _TEMPORARY_EFFECTS[rule.action].format(duration_text(rule.lasts)),

@@ -92,7 +92,7 @@ def _machine_text(machine: Signer, policy: Policy) -> str:
 
 def _describe_rules(policy: Policy) -> Iterator[Line]:
     for products in dict.fromkeys(rule.products for rule in policy.rules):
-        yield "Rules for", all_of(products)
+        yield "Products", all_of(products)
         rules = (rule for rule in policy.rules if rule.products == products)
         yield from ((f"  {rule.action.capitalize()}", rule_text(rule)) for rule in rules)
 

@@ -135,7 +135,7 @@ def test_a_policy_is_described_whole() -> None:
         replace(config, settings=replace(config.settings, drill=True)), at=START
     )
     others = "pat (no role; 0 keys), rita (managers)"
-    anyone = "which can include the requester. Anyone can request it."
+    anyone = "who can include the requester. Anyone can request it."
     release = (
         "Requires 1 approval each from engineering and security, not counting the requester. "
         "The managers role can request it. The security role can veto it."
@@ -156,10 +156,10 @@ def test_a_policy_is_described_whole() -> None:
     assert describe_policy(root, policy, with_keys=False) == [
         ("People", f"alice (engineering), bob (engineering), carol (security), dan (security), {others}"),
         ("Machine signer", "ci (managers)"),
-        ("Rules for", "gadget and widget"),
+        ("Products", "gadget and widget"),
         ("  Release", release),
         ("  Revoke", f"Requires any 2 people, {anyone}"),
-        ("Rules for", "gadget"),
+        ("Products", "gadget"),
         ("  Break-glass", break_glass),
         (
             "Deadline",

@@ -73,7 +73,7 @@ def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
         replace(release, products=names("widget")),
         replace(revoke, action=release.action, products=names("gadget new")),
     )
-    any_two = "Requires any 2 people, which can include the requester. Anyone can request it."
+    any_two = "Requires any 2 people, who can include the requester. Anyone can request it."
     found = lines(POLICY, replace(POLICY, rules=moved))
     assert [line.partition(" Old rule: ")[0] for line in found] == [
         f"! Change the release rule for gadget. New rule: {any_two}",
