@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How much the tests count: bounded by default, to the end where ``QUORUMSEAL_DEEP`` is set."""
+"""Shared fixtures and pytest hooks.
+
+Randomized and exhaustive tests run a limited number of cases by default. If ``QUORUMSEAL_DEEP`` is set, they
+run many more cases, or all of them.
+"""
 
 import os
 import signal
@@ -16,13 +20,13 @@ from tests.harness.vault import VaultServer, running_vault
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
 MAX_ID_LENGTH = 60
 PURE = ("kernel", "proofs", "rules", "record", "governance")
-"""``scripts/check`` runs the tests of each under coverage, so ``.ci/run`` need not run them again."""
+"""Test directories that ``scripts/check`` runs under coverage, so ``.ci/run`` need not run them again."""
 
-# Started in the background, this process ignores interrupts, and so would every program that it starts.
+# A process that starts in the background ignores SIGINT, and its child processes would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-# What a screen looks like is for each test to say.
+# Each test decides for itself whether the output has colors.
 os.environ.pop("NO_COLOR", None)
-# Tests of inspection fork this process.  gRPC would start its threads again in the copy, which is confined.
+# The inspection tests fork this process. By default, gRPC would restart its threads in the sandboxed child.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 settings.register_profile("bounded", max_examples=100, deadline=None, derandomize=True, print_blob=True)
@@ -34,7 +38,7 @@ settings.load_profile("deep" if DEEP else "bounded")
 
 @pytest.fixture
 def count() -> Callable[..., int]:
-    """How many times: ``count(200, deep=10_000)``."""
+    """Return a function that chooses the number of iterations, as in ``count(200, deep=10_000)``."""
 
     def choose(bounded: int, *, deep: int) -> int:
         return deep if DEEP else bounded
@@ -44,7 +48,7 @@ def count() -> Callable[..., int]:
 
 @pytest.fixture
 def postgresql_url() -> Iterator[str]:
-    """An empty database on the server that ``QUORUMSEAL_TEST_POSTGRESQL`` names."""
+    """Yield the URL of an empty database on the server that ``QUORUMSEAL_TEST_POSTGRESQL`` names."""
     server = os.environ.get("QUORUMSEAL_TEST_POSTGRESQL")
     if server is None:
         pytest.skip("PostgreSQL, for want of a server in QUORUMSEAL_TEST_POSTGRESQL")
@@ -54,7 +58,7 @@ def postgresql_url() -> Iterator[str]:
 
 @pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])
 def database_url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
-    """An empty database of each sort."""
+    """Return the URL of an empty database. The test runs once with SQLite and once with PostgreSQL."""
     if request.param == "sqlite":
         return f"sqlite:///{tmp_path / 'coordinator.sqlite'}"
     return str(request.getfixturevalue("postgresql_url"))
@@ -62,7 +66,10 @@ def database_url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
 
 @pytest.fixture(autouse=True)
 def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Each would start a process at every review.  Real processes have them, and tests with the mark."""
+    """Disable the artifact inspectors, because they would start a process for every review.
+
+    Tests with the ``inspected`` marker keep the inspectors, as do commands that run in separate processes.
+    """
     with pytest.MonkeyPatch.context() as patch:
         if request.node.get_closest_marker("inspected") is None:
             patch.setattr("signer_agent.review.review.INSPECTORS", ())
@@ -71,7 +78,7 @@ def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[ProcessOrg]:
-    """Machines on which real commands run; ``team.found()`` makes them an organization."""
+    """Yield simulated computers that run real commands. Call ``team.found()`` to create the organization."""
     (tmp_path / "team").mkdir()
     with gather(tmp_path / "team") as gathered:
         yield gathered
@@ -79,7 +86,7 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
 
 @pytest.fixture(scope="session")
 def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VaultServer]:
-    """A real one; programs find it by ``vault.environment``."""
+    """Yield a real Vault server. Programs find the server through the variables in ``vault.environment``."""
     with running_vault(tmp_path_factory.mktemp("vault")) as running:
         yield running
 
@@ -100,7 +107,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Say loudly what was not looked at for want of a program."""
+    """Print a prominent line for each kind of test that was skipped because a program is missing."""
     skipped = {
         str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", []) if report.longrepr
     }

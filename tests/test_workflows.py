@@ -28,7 +28,7 @@ def test_each_action_is_pinned_by_its_commit_and_each_script_exists(workflow: Pa
     assert actions
     assert paths
     assert [action for action in actions if not re.search(r"@[0-9a-f]{40}\Z", action)] == []
-    assert [each for each in paths if not (ROOT / each).exists()] == []
+    assert [path for path in paths if not (ROOT / path).exists()] == []
 
 
 def test_script_and_workflow_test_each_python_that_the_package_claims() -> None:

@@ -31,7 +31,7 @@ def fields_of(value: Any, path: str = "") -> set[str]:
     """Return the path of each field, with its value unless that is the clock's or a sentence."""
     if isinstance(value, dict | list):
         items = value.items() if isinstance(value, dict) else enumerate(value)
-        return {path} | {each for name, inner in items for each in fields_of(inner, f"{path}.{name}")}
+        return {path} | {field for name, inner in items for field in fields_of(inner, f"{path}.{name}")}
     return {path if path.endswith((".as_of", ".says")) else f"{path} = {value!r}"}
 
 

@@ -34,7 +34,7 @@ def test_the_formats_are_those_of_the_kernel() -> None:
 
 
 def test_the_exit_codes_are_all_there_are() -> None:
-    assert [int(each) for each in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
+    assert [int(code) for code in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
 
 
 def test_each_promised_error_exists_and_ends_with_its_exit_code() -> None:

@@ -62,7 +62,7 @@ def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
     """``test_manuals`` holds the manual to the program."""
     json.loads((DEPLOY / "monitoring" / "grafana.json").read_text())
     text = "".join(path.read_text() for path in (DEPLOY / "monitoring").iterdir())
-    read = {re.sub("_(count|bucket)$", "", each) for each in re.findall(r"quorumseal_\w+", text)}
+    read = {re.sub("_(count|bucket)$", "", metric) for metric in re.findall(r"quorumseal_\w+", text)}
     assert read
     assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs" / "manuals" / "operator.md").read_text()))
 
@@ -71,7 +71,7 @@ def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> Non
     copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
     allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".dockerignore").read_text())
     assert {"quorumseal", "coordinator", "signer_agent", "quorumseal_addons"} <= copied
-    assert all((ROOT / each).exists() and each.partition("/")[0] in allowed for each in copied)
+    assert all((ROOT / source).exists() and source.partition("/")[0] in allowed for source in copied)
     assert "--require-hashes" in CONTAINERFILE
     assert f"\nUSER {POD['securityContext']['runAsUser']}:" in CONTAINERFILE
 
@@ -96,7 +96,8 @@ def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
     for pod, probe in probes.items():
         directory = team.machine(pod) / "quorumseal-coordinator"
         command = [
-            each.replace("/etc/quorumseal", str(secret)) for each in POD["initContainers"][0]["command"]
+            argument.replace("/etc/quorumseal", str(secret))
+            for argument in POD["initContainers"][0]["command"]
         ]
         subprocess.run(command, env={**os.environ, "QUORUMSEAL_DATA_DIR": str(directory)}, check=True)
         settings = directory / "coordinator.toml"

@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Both verifiers give the same answer to mutants.
+"""Differential tests, which check that the Python and Go verifiers agree on mutated inputs.
 
-``forger``      plays a story, signs everything, and lets each part be changed before it is signed
-``checkpoints`` the forger's log
-``stories``     what happens when nothing is changed
-``values``      changes of JSON values
-``spellings``   changes of bytes
-``keys``        odd keys, and odd signatures
-``mutants``     which part of which story is changed, and how, by a seed
-``comparison``  the two answers, and the figures
+``scenarios`` lists short histories of an organization, called stories, with their expected results.
+``document_forger`` and ``checkpoints`` produce the signed files for a story, and allow each part to be
+changed before it is signed. ``mutants`` uses a seed to select the story, the part, and a change from
+``json_mutations``, ``byte_mutations``, or ``keys``. ``comparison`` runs both verifiers and summarizes the
+results.
 
-``scripts/test --deep tests/differential -rP`` judges 100,000 in two processes, and prints the figures.
+To test 100,000 mutants and print the statistics, run ``scripts/test --deep tests/differential -rP``.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes of bytes: blind ones, and those that lenient readers of JSON and of notes forgive."""
+"""Byte-level mutations, both random and aimed at what lenient parsers of JSON and signed notes accept."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -40,7 +40,7 @@ NOTE: Final[Sequence[_Respelling]] = (
     *((rb"\n", end) for end in (b"", b"\r\n", b"\n\n", b" \n", b"\nmore\n")),
     *((rb"\Z", _DASH + name.encode() + b" AAAAAAA=\n") for name in _STRANGERS),
     *((rb"\Z", _DASH + b"x %b\n" % blob) for blob in (b"AAAAAA==", b"AAAAAAB=", b"AAAAAAA", b"AAAA AAAA")),
-    *((rb"\Z", b"".join(_DASH + b"x%d AAAAAAA=\n" % each for each in range(n))) for n in (61, 62)),
+    *((rb"\Z", b"".join(_DASH + b"x%d AAAAAAA=\n" % number for number in range(n))) for n in (61, 62)),
     (rb".+\n", rb"\g<0>\g<0>"),
     (rb".+\n", b""),
     (rb"(.+\n)(.+\n)", rb"\2\1"),

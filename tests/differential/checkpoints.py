@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The forger's log: proofs, checkpoints and cosignatures, which can be changed before they are signed."""
+"""Builds inclusion proofs, checkpoints, and cosignatures, which can be mutated before they are signed."""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -19,9 +19,9 @@ def prove_last(
     meddle: Meddler,
     pen_of: Callable[[str], MalformedSigner],
 ) -> list[Json]:
-    """Return proofs of the last leaf, each in a larger tree than the one before.
+    """Return inclusion proofs for the last leaf, each for a larger tree than the previous proof.
 
-    ``cosigned`` has the laptops of witnesses, with their times.
+    ``cosigned`` lists each witness's label and the time of its cosignature.
     """
     index, origin, proofs = len(leaves) - 1, POLICY.log.origin, []
     for later, cosigners in enumerate(meddle("cosigners", [cosigned])):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The answers of both verifiers to the same cases, and the figures."""
+"""Runs the Python and Go verifiers on the same inputs, and summarizes where they differ."""
 
 from base64 import b64decode
 from collections import Counter
@@ -18,11 +18,11 @@ from tests.differential.json_mutations import Json
 from tests.differential.mutants import make_mutant
 
 _open_status: Final = lru_cache(maxsize=200)(open_status)
-"""It is pure, and many mutants have the status file of their story."""
+"""Cached, because the function is pure and many mutants share the unchanged status file of their story."""
 
 
 class VerifierResults(Frozen):
-    """What both said about the mutant of a seed."""
+    """The results of both verifiers for the mutant that a seed produces."""
 
     seed: int
     places: tuple[str, ...]
@@ -31,8 +31,8 @@ class VerifierResults(Frozen):
 
 
 def judge_in_python(case: Json) -> Json:
-    """Answer as the Go judge does.  Any exception but an error is a defect, and passes through."""
-    files = (ArtifactFile(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
+    """Verify a case, and return the result in the Go verifier's format. Unexpected exceptions propagate."""
+    files = (ArtifactFile(**{**file, "sha256": bytes.fromhex(file["sha256"])}) for file in case["files"])
     inputs = VerificationInput(
         files=tuple(files),
         product=case["product"] or None,
@@ -42,7 +42,7 @@ def judge_in_python(case: Json) -> Json:
     )
     try:
         trust = replace(read_trust(b64decode(case["trust"])), status_url=None)  # offline
-        statuses = [_open_status(b64decode(each), trust) for each in case["statuses"]]
+        statuses = [_open_status(b64decode(status), trust) for status in case["statuses"]]
         status = merge_statuses(statuses) if statuses else None
         verify(b64decode(case["bundle"]), trust, inputs, status=status, at=datetime.fromisoformat(case["at"]))
     except QuorumsealError as error:
@@ -64,15 +64,14 @@ def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[V
 
 
 def describe(judgements: list[VerifierResults]) -> str:
-    answers = Counter(verifier_results.python["code"] or "verified" for verifier_results in judgements)
-    unlike = [
-        verifier_results for verifier_results in judgements if verifier_results.python != verifier_results.go
-    ]
+    answers = Counter(results.python["code"] or "verified" for results in judgements)
+    unlike = [results for results in judgements if results.python != results.go]
     kinds: dict[str, list[int]] = {}
-    for each in unlike:
-        kind = f"{each.python['code'] or 'verified'} in Python, {each.go['code'] or 'verified'} in Go"
-        kinds.setdefault(kind, []).append(each.seed)
-    exits = sum(verifier_results.python["exit"] != verifier_results.go["exit"] for verifier_results in unlike)
+    for disagreement in unlike:
+        python, go = disagreement.python["code"], disagreement.go["code"]
+        kind = f"{python or 'verified'} in Python, {go or 'verified'} in Go"
+        kinds.setdefault(kind, []).append(disagreement.seed)
+    exits = sum(results.python["exit"] != results.go["exit"] for results in unlike)
     return "\n".join(
         (
             f"{len(judgements):,} mutants: {exits} differ in exit code, {len(unlike) - exits} in code alone",

@@ -11,7 +11,7 @@ from tests.verifier_go.programs import programs
 
 @pytest.fixture
 def judge_in_go(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[Json], Json]]:
-    """One process for all cases."""
+    """Yield a function that verifies a case with the Go verifier, using one process for all cases."""
     thrifty = {"GOMAXPROCS": "1", "GOGC": "1000"}
     judge, pipe = programs(tmp_path_factory).judge, subprocess.PIPE
     with subprocess.Popen([judge], stdin=pipe, stdout=pipe, text=True, bufsize=1, env=thrifty) as process:

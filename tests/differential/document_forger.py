@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Somebody who has every key.  They write from the root upwards, so all above a changed part fits it."""
+"""Builds and signs a story's documents in dependency order, so that later documents match a mutated one."""
 
 from typing import Any, Final
 
@@ -28,7 +28,7 @@ _HASHES: Final = [subject.digest.sha256.hex() for subject in ARTIFACTS]
 
 
 class Forger:
-    """It handles plain JSON, since the kernel's classes cannot hold what is malformed."""
+    """Builds a story's documents as plain JSON, because the kernel's classes reject malformed values."""
 
     def __init__(self, meddle: Meddler) -> None:
         self._meddle, self._now = meddle, START
@@ -46,7 +46,7 @@ class Forger:
         self._bundle = ""
 
     def play(self, story: str) -> Json:
-        """Return a case as the Go judge reads it."""
+        """Perform the story's steps, and return a test case in the format that the Go verifier reads."""
         self._adopt_root()
         self._first_root = self._root
         self._trust = {**_TRUST, "root": self._root}
@@ -155,7 +155,7 @@ class Forger:
         return dict(_substitute(draft, keys)) if keys else draft
 
     def _ceremony(self, by: str, approvers: str, **changes: Any) -> list[Json]:
-        """In the cast, a minus before a label makes a rejection."""
+        """Log a request and its decisions. A minus sign before a label makes the decision a rejection."""
         by, *deciders = self._meddle("cast", [by, *approvers.split()])
         at, expires = format_timestamp(self._now), format_timestamp(self._now + 7 * DAY)
         usual = {**_REQUEST, "signer": owner(by), "signed_at": at, "expires": expires}
@@ -241,7 +241,7 @@ def _digest(value: Any) -> str:
 def _substitute(draft: Any, keys: dict[str, Json]) -> Any:
     """Return a draft with other keys in place of those that have these ``public`` texts."""
     if isinstance(draft, list):
-        return [_substitute(each, keys) for each in draft]
+        return [_substitute(item, keys) for item in draft]
     if isinstance(draft, dict):
         return keys.get(draft.get("public", "")) or {name: _substitute(draft[name], keys) for name in draft}
     return draft

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes of JSON values: plausible ones, which the rules must judge, and wild ones, for the readers."""
+"""Mutations of JSON values: plausible values to test the rules, and invalid values to test the parsers."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -54,7 +54,7 @@ _OPTIONAL: Final = "notes previous ceremony body application uri until on_behalf
 
 
 class FieldValuePool:
-    """The values that honest documents have, by their field.  In another place they are plausible."""
+    """The values in honest documents, by field name, which serve as plausible replacements elsewhere."""
 
     def __init__(self, by_field: dict[str, list[Any]]) -> None:
         self.by_field = by_field
@@ -68,12 +68,12 @@ class FieldValuePool:
             if isinstance(value, str):
                 lists += [self.digests] * bool(_DIGEST.fullmatch(value))
                 lists += [self.instants] * bool(_INSTANT.fullmatch(value))
-            for each in lists:
-                if value not in each:
-                    each.append(value)
+            for array in lists:
+                if value not in array:
+                    array.append(value)
 
     def near_a_limit(self, chance: Random) -> str:
-        """Return an instant at which some rule changes its mind, or just beside it."""
+        """Return a time at or next to a boundary at which the result of some rule changes."""
         beside = timedelta(milliseconds=chance.choice((-1000, -1, 0, 0, 1, 1000)))
         span = chance.choice(_SPANS) * chance.choice((1, 1, 1, -1))
         return format_timestamp(datetime.fromisoformat(chance.choice(self.instants)) + span + beside)
@@ -82,7 +82,7 @@ class FieldValuePool:
 def change_plausibly(place: str, document: Any, kin: FieldValuePool, chance: Random) -> Any:
     path, value = chance.choice([*_nodes(document)])
     field = _field(place, path)
-    others = [each for each in kin.by_field.get(field, ()) if type(each) is type(value)] or [value]
+    others = [other for other in kin.by_field.get(field, ()) if type(other) is type(value)] or [value]
     match value:
         case bool():
             changed: Any = not value
@@ -141,7 +141,7 @@ def _change_list(items: list[Any], others: list[Any], chance: Random) -> list[An
     if items and chance.random() < 0.5:
         return items[: max(at - 1, 0)] + items[at or 1 :]
     longer = [*items[:at], chance.choice(others), *items[at:]]
-    is_set = all(isinstance(each, str) for each in longer)
+    is_set = all(isinstance(element, str) for element in longer)
     return sorted(set(longer)) if is_set else longer
 
 
@@ -161,7 +161,7 @@ def _change_fields(fields: Json, kin: FieldValuePool, chance: Random) -> Json:
 
 
 def _any_object(chance: Random) -> Json:
-    """Return what tries the limits of JSON itself, where no rule reads it."""
+    """Return an object that tests the limits of the JSON parser, for a field that no rule reads."""
     deep: Any = chance.choice((*_OTHER_TYPES, *_LARGE_NUMBERS, *_CHARACTERS))
     for _ in range(chance.choice((0, chance.randint(26, 32)))):
         deep = chance.choice(([deep], {"": deep}))

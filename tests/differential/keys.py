@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys that sign as no honest program would, yet so that some lenient verifier would accept it."""
+"""Keys that make unusual or malformed signatures, which a lenient verifier might still accept."""
 
 from base64 import urlsafe_b64encode
 from collections.abc import Callable
@@ -57,7 +57,7 @@ _CLIENT_ENDS: Final = (
 
 
 class MalformedSigner(Frozen, eq=False):
-    """A key as it is listed, and what signs for it."""
+    """A public key as a policy lists it, together with the means to sign for that key."""
 
     listed: Json
     bare: bytes
@@ -82,7 +82,7 @@ def odd_pen(label: str, chance: Random) -> MalformedSigner:
 
 
 class _OddKey:
-    """A key with one odd aspect, so that no other hides it."""
+    """A key with exactly one unusual property, so that no other defect can mask that property."""
 
     def __init__(self, scheme: str, chance: Random) -> None:
         self._scheme, self._chance, self._aspect = scheme, chance, chance.choice(_ASPECTS[scheme].split())
@@ -91,8 +91,8 @@ class _OddKey:
         if self._is_edwards:
             scalar = chance.randrange(1, _L)
             point = times_base(scalar.to_bytes(32, "little"))
-            mixed = [(scalar, add_points(point, each)) for each in _TORSION]
-            small = [(0, each) for each in (_NEUTRAL, *_TORSION, *_MISSPELT)]
+            mixed = [(scalar, add_points(point, torsion)) for torsion in _TORSION]
+            small = [(0, small_point) for small_point in (_NEUTRAL, *_TORSION, *_MISSPELT)]
             self._scalar, self.point = self._pick("point", (scalar, point), *mixed, *mixed, *small)
         else:
             point = self._honest.public.raw
@@ -113,14 +113,19 @@ class _OddKey:
         bare = {"scheme": self._scheme, "public": encode_base64(spki)}
         usual = bare | {"application": self._application} if self._scheme in _SSH_TYPES else bare
         publics = [change_text(bare["public"], self._chance) for _ in range(4)]
-        publics += [encode_base64(each) for each in (spki + b"\0", self.point, damage(spki, self._chance))]
+        publics += [
+            encode_base64(encoding) for encoding in (spki + b"\0", self.point, damage(spki, self._chance))
+        ]
         return self._pick(
             "listing",
             usual,
             bare,
             *(usual | {"public": public} for public in publics),
-            *(usual | {"application": each} for each in ("", "ssh:")),
-            *(usual | {"scheme": each} for each in ("ml-dsa-65", self._chance.choice([*_ASPECTS]))),
+            *(usual | {"application": application} for application in ("", "ssh:")),
+            *(
+                usual | {"scheme": other_scheme}
+                for other_scheme in ("ml-dsa-65", self._chance.choice([*_ASPECTS]))
+            ),
         )
 
     def sign(self, message: bytes) -> bytes:
@@ -131,7 +136,7 @@ class _OddKey:
         return self._sign_edwards(message) if self._is_edwards else self._sign_p256(message)
 
     def _sign_edwards(self, message: bytes) -> bytes:
-        """Try nonces until 8 divides the challenge: then a key's part of small order drops out."""
+        """Try nonces until the challenge is divisible by 8, which cancels the key's small-order component."""
         for nonce in count(self._chance.randrange(1, _L // 2)):
             point = times_base(nonce.to_bytes(32, "little"))
             mixed = (nonce, add_points(point, self._chance.choice(_TORSION)))
@@ -150,7 +155,7 @@ class _OddKey:
         first = self._pick("integer", first, b"\0" + first, first.lstrip(b"\0"), b"")
         if self._scheme in _SSH_TYPES:
             return ssh_string(first) + ssh_string(second)
-        body = b"".join(bytes([2, len(each)]) + each for each in (first, second))
+        body = b"".join(bytes([2, len(integer)]) + integer for integer in (first, second))
         return self._pick(
             "der",
             bytes([0x30, len(body)]) + body,

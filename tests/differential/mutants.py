@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A seed chooses a story, one or two of its parts, and how each is changed."""
+"""Derives a mutated test case from a seed, which selects a story, one or two parts, and the changes."""
 
 from collections import Counter
 from functools import cache, partial
@@ -64,7 +64,7 @@ _MARKS: Final = (" (1)", "(123)", "(1234)", "()", "  (1)", "(\u0661)", ".part", 
 
 
 class Mutant(Frozen):
-    """A case, and where it differs from its story."""
+    """A test case, and the places in which it differs from the unchanged story."""
 
     story: str
     places: tuple[str, ...]
@@ -86,7 +86,7 @@ def make_mutant(seed: int) -> Mutant:
 
 @cache
 def play_honestly(story: str) -> tuple[Json, Counter[str]]:
-    """Return a story's case, and how often each place comes."""
+    """Return the unchanged test case for a story, and how often each mutable place occurs in it."""
     turns = Counter[str]()
 
     def count(place: str, part: Any) -> Any:
@@ -112,7 +112,7 @@ def _kin_by_story() -> dict[str, FieldValuePool]:
 
 
 class _Meddler:
-    """It changes a place when its turn has come."""
+    """Mutates the selected occurrence of a place while the forger builds the documents."""
 
     def __init__(self, turns: dict[str, int], kin: FieldValuePool, chance: Random) -> None:
         self._turns, self._kin, self._chance = turns, kin, chance
@@ -137,13 +137,13 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
         case "cast":
             more = [chance.choice(("", "", "-")) + choice for choice in chance.choices(_SIGNERS, k=2)]
             by = chance.choice((part[0], part[0], chance.choice(_SIGNERS)))
-            kept = [each for each in part[1:] if chance.random() < 0.8]
+            kept = [member for member in part[1:] if chance.random() < 0.8]
             return [by, *_insert(kept, more[: chance.randint(0, 2)], chance)]
         case "signers":
             return _insert(part[chance.randint(0, 1) :], [chance.choice(_SIGNERS + _OTHER_KEYS)], chance)
         case "cosigners":
             laptops, times = ("alice", "bob", "carol", "mallory"), (part[0][0][1], kin.near_a_limit(chance))
-            lines = [(each, chance.choice(times)) for each in chance.sample(laptops * 2, 6)]
+            lines = [(laptop, chance.choice(times)) for laptop in chance.sample(laptops * 2, 6)]
             return [[*dict.fromkeys(lines[start::3])] for start in range(chance.randint(1, 3))]
         case "seconds":
             return chance.choice((0, 253_402_300_799, 253_402_300_800, 2**63 - 1, 2**63, 2**64 - 1))
@@ -162,9 +162,9 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
 
 
 def _insert(items: list[Any], more: list[Any], chance: Random) -> list[Any]:
-    for each in more:
+    for extra in more:
         at = chance.randint(0, len(items))
-        items = [*items[:at], each, *items[at:]]
+        items = [*items[:at], extra, *items[at:]]
     return items
 
 

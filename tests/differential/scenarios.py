@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small organization, and what happens in it.  Each word of a story is a step of the forger."""
+"""A small organization and its example histories, called stories. Each word is one step for ``Forger``."""
 
 from typing import Final
 
@@ -15,7 +15,7 @@ _THREE: Final = (need("engineering"), need("security", 2, "scan"))
 ROOT: Final = Root(
     organisation="acme",
     quorum=(need("root", 2),),
-    signers=tuple(signer(f"{each}/root", "root") for each in ("alice", "bob", "carol")),
+    signers=tuple(signer(f"{name}/root", "root") for name in ("alice", "bob", "carol")),
 )
 POLICY: Final = replace(
     example_org.FIRST.policy,
@@ -76,4 +76,4 @@ STORIES: Final = {
     "root release status retired-root status": "policy.fork",
     "release policy pin": "policy.too_old",
 }
-"""With the code that the specification gives; none for a release that verifies."""
+"""Each story with the error code that the specification requires, or "" if the release verifies."""

@@ -16,7 +16,7 @@ FAULTS_OF_DOCUMENTS: Final = (
     *("format.", "statement.", "root.", "policy.invalid"),
     *("ceremony.", "request.invalid", "quorum.short"),
 )
-"""Among these codes verifiers may differ (section 6)."""
+"""The specification (section 6) allows verifiers to report different codes within this group."""
 
 
 def test_each_story_ends_as_the_specification_says(judge_in_go: Callable[[Json], Json]) -> None:
@@ -31,23 +31,21 @@ def test_both_verifiers_agree_on_mutants(
     judgements = compare(range(half, count(800, deep=100_000), 2), judge_in_go)
     print(describe(judgements))  # noqa: T201 - the figures, which -rP shows
 
-    assert [
-        verifier_results
-        for verifier_results in judgements
-        if verifier_results.python["exit"] != verifier_results.go["exit"]
-    ] == []
+    assert [results for results in judgements if results.python["exit"] != results.go["exit"]] == []
     unlike = [
-        (verifier_results.seed, verifier_results.python["code"], verifier_results.go["code"])
-        for verifier_results in judgements
-        if verifier_results.python != verifier_results.go
+        (results.seed, results.python["code"], results.go["code"])
+        for results in judgements
+        if results.python != results.go
     ]
     assert [
-        each for each in unlike if not all(code.startswith(FAULTS_OF_DOCUMENTS) for code in each[1:])
+        disagreement
+        for disagreement in unlike
+        if not all(code.startswith(FAULTS_OF_DOCUMENTS) for code in disagreement[1:])
     ] == []
 
     # Agreement is cheap where all mutants fail in one way.
-    answers = Counter(verifier_results.python["code"] for verifier_results in judgements)
+    answers = Counter(results.python["code"] for results in judgements)
     assert answers[""] > len(judgements) * 0.15
     assert max(answers.values()) < len(judgements) * 0.35
     assert len(answers) >= count(30, deep=38), "38 are all: the codes of a verifier, and none"
-    assert {place for verifier_results in judgements for place in verifier_results.places} == PLACES.keys()
+    assert {place for results in judgements for place in results.places} == PLACES.keys()

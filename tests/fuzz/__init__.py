@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Coverage-guided fuzzing of the readers of foreign bytes.  ``docs/for-reviewers.md`` lists them.
+"""Coverage-guided fuzzing of the code that parses untrusted input.
 
-``target``    what a target is, and the table of all
-``targets``   each reader with its seeds and its oracle
-``thief``     signs what was changed, with the keys that a thief has; ``drafts`` are what honest people sign
-``run``       one target under atheris
-``__main__``  ``scripts/fuzz``
-``corpus``    what runs have found, minimised; ``test_corpus`` and ``go test`` replay it
+A fuzz target combines a parser with seed inputs and an oracle, which detects input that was wrongly accepted.
+``target`` defines the interface and lists all targets, ``targets`` implements them, and
+``docs/for-reviewers.md`` describes them.
+
+Random changes would break signatures before they reach the interesting code. Many inputs are therefore
+unsigned templates, called drafts, which ``attacker`` signs after the fuzzer has changed them. The ``drafts``
+directory contains the documents that honest members sign.
+
+``scripts/fuzz`` runs ``__main__``, which uses ``run`` to fuzz each Python target with atheris. The ``corpus``
+directory stores the minimized inputs from earlier runs, which ``test_corpus`` and ``go test`` replay.
 """

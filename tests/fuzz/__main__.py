@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fuzz the readers of foreign bytes, one after the other.  Times are of the processor, not of the wall."""
+"""Run the fuzz targets one after another. All durations are CPU time, not elapsed time."""
 
 import os
 import re
@@ -21,7 +21,7 @@ _GO: Final = {**os.environ, "CGO_ENABLED": "0", "GOFLAGS": "-trimpath"}
 
 
 def _run(words: list[str], directory: Path, cwd: Path) -> str:
-    """Return what it prints, which is in the log even if this program is stopped."""
+    """Run a command and return its output, which goes to a log file so that it survives an interruption."""
     with (directory / "log.txt").open("w") as log:
         ended = subprocess.run(words, cwd=cwd, env=_GO, stdout=log, stderr=log, check=False)
     if ended.returncode != 0:
@@ -34,7 +34,11 @@ def _spent_by_children() -> float:
 
 
 def fuzz_go(name: str, seconds: float, directory: Path) -> str:
-    """In rounds of so many inputs: Go counts time on the wall, and may take its deadline for a failure."""
+    """Fuzz a target of the Go verifier, and return a line of statistics.
+
+    Each round is limited by a number of inputs, because Go's time limit counts elapsed time and can be
+    reported as a failure.
+    """
     package, function = GO_TARGETS[name]
     place, program = PROJECT / "verifier_go/internal" / package, str(directory / "program")
     _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], directory, place)
@@ -42,7 +46,7 @@ def fuzz_go(name: str, seconds: float, directory: Path) -> str:
     start, spent, inputs = _spent_by_children(), 0.0, 0
     while spent < seconds:
         count = _MIN_ROUND_INPUTS + int((seconds - spent) * inputs / spent if spent else 0)
-        words = [f"-test.{each}" for each in (*flags, f"fuzztime={count}x", f"fuzzcachedir={directory}")]
+        words = [f"-test.{flag}" for flag in (*flags, f"fuzztime={count}x", f"fuzzcachedir={directory}")]
         printed = _run([program, *words], directory, place)
         inputs += max(map(int, re.findall(r"execs: (\d+)", printed)), default=0)
         spent = _spent_by_children() - start
@@ -52,10 +56,12 @@ def fuzz_go(name: str, seconds: float, directory: Path) -> str:
 def main() -> int:
     names = [*NAMES, *(f"go-{target}" for target in GO_TARGETS)]
     parser = ArgumentParser("scripts/fuzz", description=__doc__, epilog=f"Targets: {', '.join(names)}.")
-    parser.add_argument("targets", nargs="*", default=names, metavar="TARGET", help="all, unless named")
-    parser.add_argument("--seconds", type=float, default=5, help="for each target; 5 unless said")
-    parser.add_argument("--deep", action="store_true", help="a minute each; ten for bundle, status, archives")
-    parser.add_argument("--keep", action="store_true", help="write what Python has found to the corpus")
+    parser.add_argument(
+        "targets", nargs="*", default=names, metavar="TARGET", help="the targets to fuzz (default: all)"
+    )
+    parser.add_argument("--seconds", type=float, default=5, help="CPU time for each target (default: 5)")
+    parser.add_argument("--deep", action="store_true", help="fuzz each target for one to ten minutes")
+    parser.add_argument("--keep", action="store_true", help="add new Python inputs to the corpus")
     asked, failed = parser.parse_args(), 0
     if unknown := set(asked.targets) - set(names):
         parser.error(f"there is no target {min(unknown)}")

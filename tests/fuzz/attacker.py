@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Turns a draft into signed files.  Otherwise signatures and digests would shield every reader behind them.
+"""Signs the fuzzer's inputs, so that mutations reach the code behind the signature and digest checks.
 
-A draft's first byte says which keys were stolen.  Then come lines, each of which may use those before it:
+An input is a template, called a draft. Its first byte selects which keys were stolen. Each of the following
+lines can refer to earlier lines with these placeholders:
 
 ``<t3>``                  the text of line 3, counted from 0
 ``<d3>``                  its digest
@@ -9,9 +10,10 @@ A draft's first byte says which keys were stolen.  Then come lines, each of whic
 ``<c3 SECONDS alice>``    proofs that it is in the log, cosigned by these witnesses
 ``<k0 alice>``            a key as a policy lists it; ``<i0 alice>`` is its id
 
-The consumer pins line 0.  A line that begins with ``!`` is a status file, and the last line is the bundle.
-A key that was not stolen signs only what it signs in ``drafts/``; mallory signs the rest in its name.
-The Go verifier's ``thief_test.go`` does the same, so both share drafts and corpus.
+The consumer trusts line 0. A line that begins with ``!`` is a status file, and the last line is the bundle.
+A key that was not stolen signs only the messages that it signs in ``drafts/``. For other messages, the
+signature is made with mallory's key instead, and is therefore invalid. The Go verifier's ``thief_test.go``
+implements the same format, so both verifiers share the drafts and the corpus.
 """
 
 import re
@@ -33,12 +35,12 @@ _SPKI: Final = bytes.fromhex("302a300506032b6570032100")
 
 
 class CompromiseLevel(IntEnum):
-    """Each includes those before it."""
+    """Which keys the attacker has stolen. Each level includes the keys of the lower levels."""
 
     NOTHING = 0
     LOG_KEY = 1
     ALL_BUT_A_QUORUM = 2
-    """All witnesses, the requester rita, and the approver bob."""
+    """The keys of all witnesses, of the requester rita, and of the approver bob."""
     EVERYTHING = 3
 
     def has(self, label: bytes) -> bool:
@@ -50,7 +52,7 @@ class CompromiseLevel(IntEnum):
 
 
 class Attacker:
-    """Has some keys, and all that the others have ever signed."""
+    """Signs drafts with stolen keys, and replays signatures that the owners of the other keys have made."""
 
     def __init__(
         self, theft: CompromiseLevel, overheard: frozenset[tuple[bytes, bytes]] = frozenset()
@@ -59,6 +61,7 @@ class Attacker:
         self.signed = set[tuple[bytes, bytes]]()
 
     def seal(self, draft: bytes) -> list[bytes]:
+        """Replace the placeholders in a draft with digests, signatures, and proofs, and return its lines."""
         lines: list[bytes] = []
 
         def fill(mark: re.Match[bytes]) -> bytes:
@@ -93,7 +96,7 @@ class Attacker:
         return b'{"payload":"%b","payloadType":"%b","signatures":[%b]}' % parts
 
     def _proofs(self, entry: bytes, seconds: int, witnesses: list[bytes]) -> bytes:
-        """The tree has this entry, and a leaf whose hash is zeros."""
+        """Return a proof for a log with two leaves: this entry, and a leaf whose hash is all zeros."""
         root = sha256(b"\1" + sha256(b"\0" + entry).digest() + bytes(32)).digest()
         text = b"%b\n2\n%b\n" % (_ORIGIN, b64encode(root))
         note = text + b"\n" + self._note_line(_ORIGIN, b"log", b"\1", b"", text)
@@ -118,7 +121,7 @@ class Attacker:
 
 @cache
 def honest_drafts() -> dict[str, bytes]:
-    """Return them without the byte of the theft."""
+    """Return the honest drafts by name, without the first byte that selects the compromise level."""
     return {path.stem: path.read_bytes().removesuffix(b"\n") for path in sorted(DRAFTS.glob("*.txt"))}
 
 
@@ -131,6 +134,7 @@ def _overhear() -> frozenset[tuple[bytes, bytes]]:
 
 
 def seal(data: bytes) -> tuple[CompromiseLevel, list[bytes]]:
+    """Return the compromise level that the first byte selects, and the signed lines of the draft."""
     theft = CompromiseLevel(sum(data[:1]) % len(CompromiseLevel))
     return theft, Attacker(theft, _overhear()).seal(data[1:])
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One Python target under atheris, and the minimising of what it found."""
+"""Runs one Python fuzz target with atheris, and minimizes the corpus that the fuzzer found."""
 
 import os
 import re
@@ -17,7 +17,7 @@ from coverage import Coverage
 from tests.fuzz.target import Target, load_target, name_of, read_corpus, write_corpus
 
 MAX_INPUT_SECONDS: Final = 5
-"""Of processor time, and measuring coverage takes most of it.  libFuzzer ends what never returns."""
+"""The CPU time limit for one input, including the coverage overhead. libFuzzer's timeout handles hangs."""
 MEASURED: Final = ["quorumseal", "quorumseal_addons", "coordinator", "signer_agent"]
 _LIMITS: Final = ("-max_len=32768", "-len_control=0", "-mutate_depth=2", "-timeout=120")
 _VALUE: Final = re.compile(rb'"[^"\n]*"(?!:)|<[^<>\n]*>|(?<=[:,\[ ])[\w/.-]+|\[[^][\n]*]|\{[^{}\n]*}')
@@ -32,7 +32,7 @@ _ODD: Final = (
 
 
 def change_values(data: bytes, chance: Random) -> bytes:
-    """Change a whole value, member or word: nearly every change of single bytes ends at the syntax."""
+    """Replace a whole value, object member, or word, because most single-byte changes only break syntax."""
     pattern = chance.choice((_VALUE, _VALUE, _MEMBER, _WORD))
     if not (found := list(pattern.finditer(data))):
         return data
@@ -46,7 +46,11 @@ def change_values(data: bytes, chance: Random) -> bytes:
 
 
 def fuzz(name: str, seconds: float, directory: Path) -> str:
-    """libFuzzer runs once in a process, so each target gets a copy of this one, with all that was loaded."""
+    """Fuzz a target for this many seconds of CPU time, and return a line of statistics.
+
+    libFuzzer can run only once in a process, so each target runs in a forked process. A failure raises
+    ``ChildProcessError``.
+    """
     atheris = import_module("atheris")  # only scripts/fuzz installs it
     measuring = atheris.instrument_imports(include=MEASURED, enable_loader_override=False)
     with redirect_stderr(StringIO()), measuring:  # it names each module
@@ -95,13 +99,16 @@ def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, director
 
 
 def minimise(name: str, directory: Path) -> str:
-    """Keep the smallest inputs that together take every branch that any takes, and that no seed takes."""
+    """Rewrite the target's corpus, keeping an input only if it covers a branch that no smaller input does.
+
+    Branches that the seeds already cover do not count.
+    """
     target = load_target(name)
     seeds = [*target.seeds()]
     found = {*read_corpus(name), *map(Path.read_bytes, (directory / "inputs").iterdir())} - {*seeds}
     inputs = [*seeds, *sorted(found, key=lambda data: (len(data), data))]
     coverage = Coverage(
-        data_file=None, config_file=False, branch=True, include=[f"*/{each}/*" for each in MEASURED]
+        data_file=None, config_file=False, branch=True, include=[f"*/{package}/*" for package in MEASURED]
     )
     blocks = list[set[object]]()
     with coverage.collect():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a target is, which there are, and how its corpus is kept."""
+"""The interface of a fuzz target, the list of all targets, common oracles, and corpus storage."""
 
 import gzip
 import hashlib
@@ -17,7 +17,7 @@ from quorumseal.frozen import Frozen
 
 CORPUS: Final = Path(__file__).parent / "corpus"
 SEEDS: Final = Path(__file__).parent / "seeds"
-"""What cannot be made again with the same bytes, since it is signed with randomness."""
+"""Seed inputs that cannot be regenerated with the same bytes, because their signatures are randomized."""
 MODULES: Final = {
     "verifier": "bundle status",
     "archives": "archives",
@@ -26,12 +26,12 @@ MODULES: Final = {
     "wire": "invitations call-tokens transfers messages",
     "servers": "http images timestamps job-tokens",
     "registries": "registries",
-    "children": "children",
-    "places": "places",
-    "neighbors": "neighbors",
-    "shares": "shares",
-    "answers": "answers",
-    "rounds": "rounds",
+    "subprocess_output": "children",
+    "download_locations": "places",
+    "peer_responses": "neighbors",
+    "threshold_messages": "shares",
+    "coordinator_responses": "answers",
+    "threshold_rounds": "rounds",
     "phone": "phone",
     "builds": "evidence provenance",
     "coordinator": "calls routes",
@@ -40,10 +40,11 @@ MODULES: Final = {
     "signing": "signing",
     "services": "services",
     "comparisons": "comparisons",
-    "uses": "uses",
+    "bundle_consumers": "uses",
     "outputs": "outputs",
 }
-"""Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
+"""The targets in each module of ``targets``. Modules are imported late, so that atheris can instrument them.
+"""
 NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
 GO_TARGETS: Final = {
     **{
@@ -52,45 +53,51 @@ GO_TARGETS: Final = {
     },
     "json": ("strictjson", "FuzzWhatIsAcceptedMeansTheSameToGo"),
 }
-"""The package and the function of each."""
+"""The Go package and fuzz function for each target of the Go verifier."""
 MARKUP: Final = "<zz zz'zz zz\"zz"
-"""For seeds.  No page has any word of it, unless foreign text was not escaped."""
+"""Markup for seed inputs. If any part of it appears in a page, untrusted text was not escaped."""
 _CONTROL: Final = re.compile("[\0-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 class Target(Frozen, kw_only=False):
-    """A reader with its oracle."""
+    """A parser under test, together with its oracle and its seed inputs."""
 
     read: Callable[[bytes], bool]
-    """Whether the bytes were accepted; False after the documented error.  Any exception is a defect."""
+    """Parses an input, and returns False if it causes a documented error. Any exception indicates a bug."""
     seeds: Callable[[], Iterable[bytes]]
     blocks: Callable[[], Iterable[object]] = tuple
-    """Those that the last input ran in another process, where Python sees no branches."""
+    """Returns the code blocks that the last input executed in another process, which atheris cannot trace."""
     seconds: Callable[[], float] = time.process_time
-    """The processor time so far, also of such a process."""
+    """Returns the CPU time used so far, including the time of any such process."""
 
 
 class FalseAcceptanceError(AssertionError):
-    """A reader took bytes for something that nobody honest has said."""
+    """A parser accepted something that no honest party produced."""
 
 
 def check_honest(is_honest: object, said: object) -> None:
+    """Raise ``FalseAcceptanceError``, with ``said`` as its details, unless ``is_honest`` is true."""
     if not is_honest:
         raise FalseAcceptanceError(said)
 
 
 def check_shown(*lines: str) -> None:
+    """Check that the lines contain no characters that could manipulate a terminal's display."""
     for line in lines:
         check_honest(not _CONTROL.search(line), ascii(line))
 
 
 def check_escaped(page: bytes) -> None:
+    """Check that the HTML page contains no unescaped part of ``MARKUP``."""
     for word in MARKUP.split():
         check_honest(word.encode() not in page, word)
 
 
 def refusing(read: Callable[[bytes], None], *errors: type[Exception]) -> Callable[[bytes], bool]:
-    """Return whether a reader accepts; it refuses with a ``QuorumsealError``, unless other errors are documented."""
+    """Wrap a parser in a function that returns whether the parser accepted its input.
+
+    The exceptions in ``errors``, by default ``QuorumsealError``, count as a rejection. All others propagate.
+    """
 
     failures = errors or (QuorumsealError,)
 
@@ -117,7 +124,7 @@ def read_corpus(name: str) -> list[bytes]:
 
 
 def write_corpus(name: str, inputs: Iterable[bytes]) -> None:
-    """The inputs are much alike, so together they take a twentieth of the room."""
+    """Store the inputs in one archive, where their similarity allows about 20-fold compression."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.USTAR_FORMAT) as archive:
         for data in sorted(set(inputs)):

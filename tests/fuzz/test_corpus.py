@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The corpus is replayed without a fuzzer, and the oracles bite."""
+"""Replays the stored corpus without a fuzzer, and checks that the oracles detect deliberately added bugs."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real agents, whose link leads straight to an ``InMemoryOrg``.  It lies when it is told to."""
+"""Real signer agents that connect to an ``InMemoryOrg`` through a fake transport, which can misbehave."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -26,12 +26,12 @@ from tests.harness.keys import secret
 
 
 def recent_org(**changes: Any) -> InMemoryOrg:
-    """Agents read the real clock, so this one was founded some hours ago."""
+    """Return an organization that was created five hours ago, because agents read the real clock."""
     return InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 5 * HOUR, **changes)
 
 
 def branch_of(org: InMemoryOrg) -> InMemoryOrg:
-    """Return a second coordinator with the same past and the same key."""
+    """Return a second coordinator with the same log entries and the same log key, to create a split view."""
     other, (first, *rest) = copy(org), (stored.entry for stored in org.store.entries)
     other.store = MemoryStore()
     other.state = start_log(first, other.store, pinned=None, at=org.now)
@@ -41,7 +41,11 @@ def branch_of(org: InMemoryOrg) -> InMemoryOrg:
 
 
 class FakeTransport:
-    """A coordinator.  A test changes its fields, or puts another org behind it."""
+    """An agent's connection to a coordinator, which is answered directly from an ``InMemoryOrg``.
+
+    To simulate a faulty or malicious coordinator, set ``is_down``, ``change_page``, or ``take``, or replace
+    ``org``. The ``calls`` list records the agent's calls.
+    """
 
     def __init__(self, org: InMemoryOrg) -> None:
         self.org, self.page_entries = org, 4
@@ -55,6 +59,7 @@ class FakeTransport:
         self._finished: list[tuple[str, int, int, bytes]] = []
 
     def start_new_log(self) -> None:
+        """Adopt a policy that starts a new log with a new key. Agents can still read the previous log."""
         state, number = self.org.state, len(self._finished) + 2
         self._finished.append((state.policy.log.origin, state.first, state.size, self.org.checkpoint()))
         self.org.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
@@ -124,6 +129,7 @@ class FakeTransport:
 
 
 def write_key(path: Path, label: str) -> Path:
+    """Write the Ed25519 key with this label to an unencrypted key file, and return the path."""
     key = secret(label)
     assert isinstance(key, Ed25519PrivateKey)
     write_key_file(str(path), key, None)
@@ -131,7 +137,7 @@ def write_key(path: Path, label: str) -> Path:
 
 
 class AgentFactory:
-    """The homes of an org's people.  Each call of ``open`` is one more process."""
+    """Creates home directories and agents for the members of an ``InMemoryOrg``."""
 
     def __init__(self, directory: Path, stack: ExitStack, **changes: Any) -> None:
         self.link = FakeTransport(recent_org(**changes))
@@ -142,6 +148,7 @@ class AgentFactory:
         return self.link.org
 
     def home(self, name: str) -> AgentHome:
+        """Return the member's agent home directory, and create its keys and settings on first use."""
         home = AgentHome.find(str(self._directory / name))
         if not home.has_joined:
             home.make_directory()
@@ -160,9 +167,11 @@ class AgentFactory:
         return home
 
     def open(self, name: str, transport: Transport | None = None) -> Agent:
+        """Open a new agent on the member's home directory, as a newly started process would."""
         return self._stack.enter_context(Agent(self.home(name), transport or self.link))
 
     def synced(self, name: str) -> Agent:
+        """Open a new agent that has already downloaded the coordinator's log."""
         agent = self.open(name)
         agent.sync()
         return agent
@@ -170,12 +179,13 @@ class AgentFactory:
 
 @contextmanager
 def open_laptops(directory: Path, **changes: Any) -> Iterator[AgentFactory]:
+    """Yield an ``AgentFactory``, and close its agents afterward. ``changes`` overrides policy fields."""
     with ExitStack() as stack:
         yield AgentFactory(directory, stack, **changes)
 
 
 def code_of(action: Callable[[], object]) -> str | None:
-    """Return the code with which an action is refused."""
+    """Call ``action``, and return the code of the error that it raises, or None if it succeeds."""
     try:
         action()
     except QuorumsealError as error:

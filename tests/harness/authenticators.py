@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Software authenticators, which also sign what an honest one would not."""
+"""Software security keys and passkeys, which can also make signatures that a real device would not make."""
 
 import hashlib
 import json
@@ -18,7 +18,7 @@ TOUCHED, VERIFIED, SYNCED, EXTENDED = 0x01, 0x04, 0x18, 0x80
 
 
 class FakeSecurityKey(Frozen, eq=False):
-    """A security key behind an ssh-agent."""
+    """Simulates a FIDO security key that is used through an ssh-agent."""
 
     bare: PrivateKey
     application: str = "ssh:"
@@ -39,16 +39,16 @@ class FakeSecurityKey(Frozen, eq=False):
 
 
 class FakePasskey(Frozen, eq=False):
-    """A passkey in a browser."""
+    """Simulates a WebAuthn passkey in a browser."""
 
     bare: PrivateKey
-    """Of P-256."""
+    """The underlying private key, which must be a P-256 key."""
     origin: str = PAGE
     flags: int = TOUCHED | VERIFIED
     asked_by: str = PAGE
-    """The page that asks."""
+    """The origin of the web page that requests the signature."""
     members: tuple[tuple[str, object], ...] = (("crossOrigin", False),)
-    """What the browser adds to type, challenge and origin."""
+    """The client data fields that the browser adds after ``type``, ``challenge``, and ``origin``."""
     extensions: bytes = b""
 
     @property

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The people of an ``InMemoryOrg`` type commands, in this process.  Only network and keyboard are replaced."""
+"""Runs commands in the test process as the members of an ``InMemoryOrg``.
+
+Only the network connection and the keyboard are simulated.
+"""
 
 import os
 import shlex
@@ -21,11 +24,11 @@ from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.process_org import CommandResult
 
 Typed = str | Callable[[], str]
-"""A line, or what happens while the question stands, and then the line."""
+"""The answer to a prompt: a line of text, or a function that runs during the prompt and returns the line."""
 
 
 class PublishingTransport(FakeTransport):
-    """It reads the real clock, and serves bundles."""
+    """A fake transport that also serves bundles and status files, and that follows the real clock."""
 
     def __init__(self, org: InMemoryOrg) -> None:
         super().__init__(org)
@@ -33,6 +36,7 @@ class PublishingTransport(FakeTransport):
         self.change_published: Callable[[PublishedRelease], PublishedRelease] = lambda published: published
 
     def take_now(self, envelope: Envelope) -> None:
+        """Advance the organization's clock to the real time, and submit the statement."""
         self.org.now = max(self.org.now, datetime.now(UTC).replace(microsecond=0))
         self.org.submit(envelope)
 
@@ -60,7 +64,7 @@ class _Keyboard:
 
 
 class CliOrg:
-    """All work in one directory, which has widget 1.0's file."""
+    """Runs members' commands in one shared working directory, which contains the artifact of widget 1.0."""
 
     def __init__(
         self,
@@ -81,11 +85,16 @@ class CliOrg:
         return self.link.org
 
     def build(self, content: bytes, name: str = ARTIFACT) -> None:
+        """Write an artifact file to the working directory."""
         (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / name).write_bytes(content)
 
     def run(self, who: str, line: str, *typed: Typed, ends: int = 0) -> CommandResult:
-        """Run ``quorumseal LINE``, at a terminal if anything is typed."""
+        """Run ``quorumseal LINE`` as the member ``who``, and assert that its exit code is ``ends``.
+
+        If ``typed`` contains answers, standard input acts as a terminal, and the command must read all of
+        them.
+        """
         ours, theirs = os.openpty()
         keyboard = _Keyboard(list(typed), theirs)
         try:
@@ -100,26 +109,27 @@ class CliOrg:
         return answer
 
     def refused(self, who: str, line: str, *typed: Typed, ends: int = 3) -> CommandResult:
-        """Run a command that must send no statement."""
+        """Run a command, and assert that it submits no statement to the coordinator."""
         before = self.link.calls.count("submit")
         answer = self.run(who, line, *typed, ends=ends)
         assert self.link.calls.count("submit") == before
         return answer
 
     def paste(self, who: str, answer: CommandResult, *, ends: int = 0) -> CommandResult:
-        """Run the command with which an answer ends."""
+        """Run the command that the last line of an earlier command's output suggests."""
         last = (answer.err if answer.code else answer.out).splitlines()[-1]
         return self.run(who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), ends=ends)
 
     def force(
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
     ) -> Request:
-        """Log a request that no honest coordinator would take."""
+        """Append a request to the log without the coordinator's checks, as a malicious coordinator could."""
         return self.org.force_request(by, action, version, **changes)
 
     def cases(self, version: str = "1.0") -> list[CeremonyState]:
+        """Return the state of every request for this version of widget."""
         return ceremonies_of(self.org.store, "widget", version)
 
     def signers(self, version: str = "1.0") -> list[str]:
-        """Return who decided on the last request."""
+        """Return the names of the signers who approved or rejected the latest request for this version."""
         return [decision.decision.signer for decision in self.cases(version)[-1].ceremony.decisions]

@@ -28,7 +28,7 @@ The ``user`` option of ``subprocess`` would make it call ``fork``, which is unsa
 
 
 def find_postgresql_programs() -> Path | None:
-    """Return the directory of the newest server's programs.  Debian keeps them off the PATH."""
+    """Return the directory of the newest PostgreSQL server's programs, which Debian keeps off the PATH."""
     installed = sorted(
         Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3])
     )
@@ -55,7 +55,7 @@ def server_directory() -> Iterator[Path]:
 
 
 class Cluster:
-    """Whichever server is the primary listens on one fixed port, as if behind a proxy."""
+    """A PostgreSQL primary and its replica. The current primary has a fixed port, as if behind a proxy."""
 
     def __init__(self, directory: Path, programs: Path) -> None:
         self._directory, self._programs, self._port = directory, programs, free_port()
@@ -72,6 +72,7 @@ class Cluster:
         self.add_replica()
 
     def query(self, statement: str) -> str:
+        """Run an SQL statement on the primary, and return the output of ``psql``."""
         return self._run(
             "psql", "--no-psqlrc", "--no-align", "--tuples-only", "-c", statement, self.url
         ).strip()
@@ -82,7 +83,7 @@ class Cluster:
         session.execute("SELECT pg_advisory_lock(%s)", [lock])
 
     def replicate_synchronously(self) -> None:
-        """Make commits wait for the replica.  Later primaries inherit this setting."""
+        """Make commits wait for the replica. Later primaries inherit this setting."""
         self.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
         self.query("SELECT pg_reload_conf()")
         eventually(lambda: self.query("SELECT sync_state FROM pg_stat_replication") == "sync")
@@ -90,6 +91,7 @@ class Cluster:
             settings.write("synchronous_standby_names = '*'\n")
 
     def take_base_backup(self) -> str:
+        """Copy the primary's data to a new directory, and return the name of that directory."""
         name = next(self._names)
         self._run("pg_basebackup", "--dbname", self.url, "--pgdata", name, "--checkpoint=fast", "--no-sync")
         return name
@@ -98,7 +100,7 @@ class Cluster:
         self._run("pg_dump", "--format=custom", "--file=dump", self.url)
 
     def restore_dump(self) -> None:
-        """Replace the tables in the same database."""
+        """Replace the tables in the same database with those that ``dump`` saved."""
         self._run("pg_restore", "--clean", "--dbname", self.url, "dump")
 
     def add_replica(self) -> None:
@@ -118,11 +120,12 @@ class Cluster:
         self._start(self._primary, self._port)
 
     def promote(self) -> None:
+        """Make the server that took over in ``crash_primary`` writable, and give it a new replica."""
         self._run("pg_ctl", "promote", "--pgdata", self._primary)
         self.add_replica()
 
     def promote_copy(self) -> int:
-        """Start a second primary, while the first one keeps running with its replica.  Return its port."""
+        """Start a second primary and return its port. The first primary keeps running with its replica."""
         name, port = self.take_base_backup(), free_port()
         (self._directory / name / "standby.signal").touch()
         self._start(name, port, "-c synchronous_standby_names=")
@@ -185,7 +188,7 @@ def running_pooler(server_port: int, mode: str = "transaction") -> Iterator[int]
             "auth_type = trust\nauth_file = users\nserver_login_retry = 1\n"
             f"pool_mode = {mode}\nserver_round_robin = 1\ndefault_pool_size = 30\n"
         )
-        # The program may be in a directory that only root can enter, so it starts as root and changes its user.
+        # The program's directory may be accessible only to root, so it starts as root and changes user.
         user = ["--user=postgres"] if AS_SERVER_USER else []
         with subprocess.Popen([program, "--quiet", *user, "pgbouncer.ini"], cwd=directory) as pooler:
             try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A consumer's directory, and the command run in it."""
+"""A directory with the files that a consumer downloads, for testing commands such as ``verify``."""
 
 import io
 import shlex
@@ -18,13 +18,17 @@ BUNDLE: Final = "widget@1.0.quorumseal.json"
 
 
 def run(directory: Path, *words: str) -> CommandResult:
+    """Run ``quorumseal`` with these arguments in the test process, and capture its output."""
     with chdir(directory), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
         code = main(words)
     return CommandResult(code, out.getvalue(), err.getvalue())
 
 
 class ConsumerDir:
-    """It begins with widget 1.0, its bundle and acme's trust file.  Commands run at acme's time."""
+    """A directory that initially contains widget 1.0, its bundle, and the trust file of an ``ExampleOrg``.
+
+    Commands run with ``--at`` set to the organization's simulated time.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory, self.acme = directory, ExampleOrg()
@@ -40,6 +44,7 @@ class ConsumerDir:
         return path
 
     def trust(self, **changes: Any) -> None:
+        """Write the organization's trust file to ``trust.json``, with ``changes`` overriding its fields."""
         self.put("trust.json", write_file(replace(self.acme.trust, **changes)))
 
     def run(self, line: str) -> CommandResult:
@@ -49,7 +54,7 @@ class ConsumerDir:
         return self.run(f"verify {line} --trust trust.json")
 
     def answer(self, line: str = ARTIFACT) -> tuple[int, str | None]:
-        """Return the exit code and the error's code."""
+        """Run ``verify --json``, and return the exit code and the error code, if there is one."""
         ran = self.verify(f"{line} --json")
         assert ran.json["verified"] is (ran.exit == 0)
         return ran.exit, ran.json.get("code")

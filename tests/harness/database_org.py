@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An org whose every step also goes through a real writer, on a real database."""
+"""An ``InMemoryOrg`` that also performs its operations through a real log writer on a real database."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -26,7 +26,7 @@ _Found = TypeVar("_Found")
 
 
 def eventually(find: Callable[[], _Found | None]) -> _Found:
-    """The limit of the whole test ends a wait in vain."""
+    """Poll ``find`` until it returns a true value, and return that value. Only the test's timeout applies."""
     while not (found := find()):
         time.sleep(0.01)
     return found
@@ -34,13 +34,14 @@ def eventually(find: Callable[[], _Found | None]) -> _Found:
 
 @contextmanager
 def refuses(code: str, match: str | None = None) -> Iterator[None]:
+    """Assert that the ``with`` block raises a ``QuorumsealError`` with this code."""
     with pytest.raises(QuorumsealError, match=match) as refused:
         yield
     assert refused.value.code == code
 
 
 class DatabaseOrg(InMemoryOrg):
-    """The org's store in memory says what the database must have."""
+    """An organization that writes its log to both memory and a database, so that tests can compare them."""
 
     def __init__(self, database: str, directory: Path, **changes: Any) -> None:
         super().__init__(**changes)
@@ -56,8 +57,12 @@ class DatabaseOrg(InMemoryOrg):
             raise error
 
     def start(self, *, agreed: bool = True, has_mark: bool = True) -> Writer:
-        """Start one more coordinator."""
-        clock = _DeskClock(lambda: self.now + self.clock_error, lambda: self.now.timestamp())
+        """Start an additional log writer on the same database, as a second coordinator would.
+
+        ``agreed`` marks the writer's clock as already confirmed, and ``has_mark`` gives the writer a
+        high-water mark file.
+        """
+        clock = _SimulatedClock(lambda: self.now + self.clock_error, lambda: self.now.timestamp())
         clock.db_org = self
         if agreed:
             clock.record_agreement()
@@ -80,6 +85,7 @@ class DatabaseOrg(InMemoryOrg):
             writer.storage.close()
 
     def restart(self, **how: bool) -> None:
+        """Stop all writers, start a new writer with these options for ``start``, and wait until it serves."""
         self.stop()
         self.writer = self.start(**how)
         eventually(lambda: self.writer.is_serving)
@@ -98,30 +104,31 @@ class DatabaseOrg(InMemoryOrg):
         self.writer.run(lambda _: None).result()
 
     def look(self, witnesses: str = "alice") -> None:
-        for each in witnesses.split():
-            self.writer.cosign(self.cosignature(each)).result()
-            super().look(each)
+        for witness in witnesses.split():
+            self.writer.cosign(self.cosignature(witness)).result()
+            super().look(witness)
 
     def adopt(self, proposal: Proposal) -> None:
         self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()
         super().adopt(proposal)
 
     def pages(self) -> list[LogPage]:
-        """Read as a new agent does."""
+        """Read the entire log page by page, as a new agent does."""
         pages = [self.writer.reader.read_page(None, 0)]
         while not (last := pages[-1]).is_last:
             pages.append(self.writer.reader.read_page(last.origin, last.start + len(last.entries)))
         return pages
 
     def check_stored(self) -> None:
+        """Assert that the database has the same log as the in-memory store, and that no writer failed."""
         stored = [entry for page in self.pages() for entry in page.entries]
         assert stored == [stored.entry.data for stored in self.store.entries]
         assert self.head.checkpoint == self.checkpoint()
         assert not any(writer.failure for writer in self._started)
 
 
-class _DeskClock(LogClock):
-    """In this org days pass in an instant, and the database's clock goes along."""
+class _SimulatedClock(LogClock):
+    """A log clock that treats the organization's simulated time as the time of the database server."""
 
     db_org: DatabaseOrg
 

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Roots, policies and statements in few words.  Lists of names and labels are written with spaces."""
+"""Builders for roots of trust, policies, and statements, with defaults that keep tests short.
+
+A list of names, roles, or key labels is passed as one space-separated string. Where a function accepts
+``changes``, those keyword arguments override fields of the result.
+"""
 
 import hashlib
 from collections.abc import Sequence
@@ -31,16 +35,22 @@ def names(text: str) -> frozenset[str]:
 
 
 def signer(labels: str, roles: str, *, machine: bool = False) -> Signer:
+    """Return a signer who has the keys with these labels. The first label determines the signer's name."""
     keys = labels.split()
     return Signer(name=owner(keys[0]), machine=machine, roles=names(roles), keys=tuple(map(key, keys)))
 
 
 def need(role: str, threshold: int = 1, checks: str = "") -> RoleRequirement:
+    """Return a requirement for ``threshold`` approvals from a role, which must include these checks."""
     return RoleRequirement(role=role, threshold=threshold, checks=names(checks))
 
 
 def rule(action: str, quorum: Sequence[RoleRequirement], requesters: str, **changes: Any) -> Rule:
-    """Return a rule for widget and gadget; a temporary one lasts three days, and its requester counts."""
+    """Return a rule for the products widget and gadget.
+
+    If the action is temporary (a hold or a break-glass release), it lasts three days, and the requester
+    counts toward the quorum.
+    """
     is_temporary = Action(action).is_temporary
     usual = Rule(
         action=Action(action),
@@ -58,8 +68,13 @@ def rule(action: str, quorum: Sequence[RoleRequirement], requesters: str, **chan
 def log(
     witnesses: str, threshold: int = 1, *, origin: str = "log.acme.example/1", by: str = "log"
 ) -> LogConfig:
-    """The witness ``alice`` has the key ``alice/witness``; ``alice/2`` is her next laptop."""
-    listed = tuple(Witness(name=witness_name(each), key=key(f"{each}/witness")) for each in witnesses.split())
+    """Return a log configuration with these witnesses, whose log key has the label ``by``.
+
+    The witness ``alice`` uses the key ``alice/witness``. A label such as ``alice/2`` means her second laptop.
+    """
+    listed = tuple(
+        Witness(name=witness_name(laptop), key=key(f"{laptop}/witness")) for laptop in witnesses.split()
+    )
     return LogConfig(origin=origin, key=key(by), witnesses=listed, threshold=threshold)
 
 
@@ -68,24 +83,27 @@ def witness_name(laptop: str) -> str:
 
 
 def revoked_keys(labels: str, good_until: str = FIRST_HEAD) -> tuple[RevokedKey, ...]:
-    return tuple(RevokedKey(id=key(each).id, good_until=good_until) for each in labels.split())
+    return tuple(RevokedKey(id=key(label).id, good_until=good_until) for label in labels.split())
 
 
 def subject(name: str = ARTIFACT, content: bytes = GOOD) -> Subject:
+    """Return the name and digest of an artifact with this content."""
     return Subject(name=name, digest=Sha256(sha256=hashlib.sha256(content).digest()))
 
 
 def with_digest(draft: _Predicate) -> _Predicate:
+    """Return a copy of the document whose ``digest`` matches its current content."""
     return replace(draft, digest=digest_of(write_payload(draft)))
 
 
 def sign(document: Predicate, labels: str, subjects: Sequence[Subject] = NOTHING) -> Envelope:
+    """Return an envelope that contains the document and a signature by each of the labeled keys."""
     payload = write_payload(document, subjects)
-    return join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
+    return join_envelopes(sign_payload(payload, secret(label)) for label in labels.split())
 
 
 class PolicyFixture(Frozen):
-    """A policy with its chain of roots, signed by whoever was named: nothing is checked."""
+    """A signed policy with its chain of roots. Nothing checks that the signatures satisfy a quorum."""
 
     root: Root
     policy: Policy
@@ -93,12 +111,16 @@ class PolicyFixture(Frozen):
 
     @classmethod
     def found(cls, root: Root, policy: Policy, by: str) -> "PolicyFixture":
+        """Return an organization's first root and policy, both signed by the keys in ``by``."""
         return cls._of(with_digest(root), (sign(root, by),), policy, by)
 
     def next(
         self, by: str, *, root: Root | None = None, root_by: str = "", **changes: Any
     ) -> "PolicyFixture":
-        """Return the next policy; with ``root``, under a next root that ``root_by`` or else ``by`` sign."""
+        """Return the next policy, signed by the keys in ``by``.
+
+        If ``root`` is given, it becomes the next root of trust, signed by ``root_by`` or, by default, ``by``.
+        """
         policy = replace(self.policy, **{"history": self.policy.lineage, **changes})
         if root is None:
             return self._of(self.root, self.signed.roots, policy, by)
@@ -111,10 +133,12 @@ class PolicyFixture(Frozen):
         return cls(root=root, policy=policy, signed=SignedPolicy(roots=roots, policy=sign(policy, by)))
 
     def signers_with(self, *changed: Signer, without: str = "") -> tuple[Signer, ...]:
-        gone = names(without) | {each.name for each in changed}
-        return (*(each for each in self.policy.signers if each.name not in gone), *changed)
+        """Return the policy's signers, with ``changed`` added or replaced and ``without`` removed."""
+        gone = names(without) | {signer.name for signer in changed}
+        return (*(signer for signer in self.policy.signers if signer.name not in gone), *changed)
 
     def trust(self, **changes: Any) -> TrustFile:
+        """Return a trust file that pins this root of trust."""
         usual = TrustFile(
             organisation=self.root.organisation,
             root=self.root.digest,
@@ -126,7 +150,7 @@ class PolicyFixture(Frozen):
 
 
 def request(by: str, policy: Policy, at: datetime, action: str = "release", **changes: Any) -> Request:
-    """Return a request about widget 1.0, which is open for a week; ``sign`` signs it."""
+    """Return an unsigned request for widget 1.0 that expires after a week. Use ``sign`` to sign it."""
     usual = Request(
         signer=owner(by),
         signed_at=at,
@@ -143,6 +167,7 @@ def request(by: str, policy: Policy, at: datetime, action: str = "release", **ch
 
 
 def approval(by: str, asked: Request, at: datetime, roles: str, checks: str = "", **changes: Any) -> Envelope:
+    """Return an approval of the request, signed with the key that has the label ``by``."""
     said = Approval(
         signer=owner(by), signed_at=at, request=asked.digest, roles=names(roles), checks=names(checks)
     )
@@ -150,4 +175,5 @@ def approval(by: str, asked: Request, at: datetime, roles: str, checks: str = ""
 
 
 def rejection(by: str, asked: Request, at: datetime, roles: str) -> Envelope:
+    """Return a rejection of the request, signed with the key that has the label ``by``."""
     return sign(Rejection(signer=owner(by), signed_at=at, request=asked.digest, roles=names(roles)), by)

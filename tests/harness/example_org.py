@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The example organization: four approve a release, four of six govern, and two of three witness."""
+"""An example organization whose log accepts any entry, for testing verifiers and witnesses.
+
+A release needs four approvals, a policy needs four of the six policy administrators, and a checkpoint needs
+two of the three witnesses.
+"""
 
 from typing import Any, Final
 
@@ -28,11 +32,11 @@ EVERY_ROLE: Final = "engineering security release managers"
 FOUR: Final = (need("engineering", 2), need("security", 1, "scan"), need("release"))
 TWO: Final = (need("engineering"), need("security"))
 FOUNDERS: Final = "alice bob carol dan"
-"""Enough for a release, and for a policy."""
+"""Four members whose signatures are enough to approve a release or to sign a policy."""
 ROOT: Final = Root(
     organisation="acme",
     quorum=(need("root", 4),),
-    signers=tuple(signer(each, "root") for each in ("alice", "bob", "carol", "dan", "erin", "frank")),
+    signers=tuple(signer(name, "root") for name in ("alice", "bob", "carol", "dan", "erin", "frank")),
 )
 FIRST: Final = PolicyFixture.found(
     ROOT,
@@ -66,7 +70,7 @@ FIRST: Final = PolicyFixture.found(
 
 
 class ExampleOrg:
-    """People, a log and honest witnesses.  The log takes whatever it is given, so witnesses may stop."""
+    """An organization with an ``UncheckedLog`` and honest witnesses, which will not cosign an invalid log."""
 
     def __init__(self, first: PolicyFixture = FIRST) -> None:
         self.now, self.log, self.trust = START, UncheckedLog(first, START), first.trust()
@@ -75,12 +79,14 @@ class ExampleOrg:
         self._reader = HonestWitness("coordinator", first.root.digest)
 
     def ask(self, by: str = "rita", action: str = "release", **changes: Any) -> Request:
+        """Advance the clock by a minute, append a signed request to the log, and return the request."""
         self.now += MINUTE
         asked = request(by, self.log.governance.policy, self.now, action, **changes)
         self.log.add(asked, sign(asked, by), self.now)
         return asked
 
     def approve(self, asked: Request, labels: str, roles: str = EVERY_ROLE, checks: str = "scan") -> Request:
+        """Append an approval by each of the labeled keys, and return the request."""
         for by in labels.split():
             self.log.add(asked, approval(by, asked, self.now, roles, checks), self.now)
         return asked
@@ -90,7 +96,7 @@ class ExampleOrg:
         return asked
 
     def commit(self, asked: Request) -> bytes:
-        """Commit, let the witnesses look, and return the bundle."""
+        """Append the request's commit entry, have the witnesses check the log, and return the bundle."""
         self.log.commit(asked, self.now)
         self.look()
         return self.log.bundle(asked)
@@ -98,26 +104,30 @@ class ExampleOrg:
     def release(
         self, labels: str = FOUNDERS, by: str = "rita", action: str = "release", **changes: Any
     ) -> bytes:
+        """Request, approve, and commit an action, and return its bundle."""
         return self.commit(self.approve(self.ask(by, action, **changes), labels))
 
     def change(self, by: str = FOUNDERS, **changes: Any) -> None:
-        """Adopt the next policy, which has seen all outcomes."""
+        """Adopt the next policy, whose ``seen`` field covers all outcomes so far unless it is overridden."""
         self.log.adopt(self.log.governance.next(by, **{"seen": self.head(), **changes}), self.now)
         self.look()
 
     def look(self) -> list[bool]:
+        """Have each witness check and cosign the log. Return whether each witness accepted the log."""
         return [witness.look(self.log, self.now) for witness in self.witnesses]
 
     def outcomes(self) -> tuple[Outcome, ...]:
+        """Return the outcomes that an honest witness derives from the log."""
         assert self._reader.look(self.log.fork(), self.now), self._reader.error
         assert self._reader.ledger is not None
         return self._reader.ledger.outcomes
 
     def head(self) -> str:
+        """Return the head of the hash chain of outcomes."""
         return heads_of(self.outcomes())[-1]
 
     def status(self) -> bytes:
-        """Return a true status file of now."""
+        """Append a status entry, and return an accurate status file for the current time."""
         outcomes = self.outcomes()
         entry = self.log.state(outcomes, self.now)
         self.look()

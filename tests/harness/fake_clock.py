@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The clock of a team of real processes is put forward or wrong, and nobody sleeps."""
+"""Shifts the clock of a ``ProcessOrg``'s processes with libfaketime, so that tests do not have to wait."""
 
 import os
 import shutil
@@ -12,13 +12,13 @@ import pytest
 from tests.harness.process_org import ProcessOrg
 
 _SLEEP: Final = "import select, time\ntime.sleep = lambda seconds: select.select([], [], [], seconds)\n"
-"""Python's own fails with EINVAL under libfaketime 0.9.10, if that leaves the elapsed time alone."""
+"""Replaces ``time.sleep``, which fails with EINVAL if libfaketime 0.9.10 leaves the monotonic clock real."""
 
 
 def set_clock(team: ProcessOrg, off: timedelta) -> None:
-    """Set the wall clock of all processes that start after the first call; their elapsed time stays right.
+    """Offset the wall clock by ``off`` in all processes that start after the first call of this function.
 
-    Those that run already notice within a second.
+    The monotonic clock is not affected. Running processes notice a later call within a second.
     """
     directory = team.machine("clock")
     (directory / "next").write_text(f"{int(off.total_seconds()):+}\n")
@@ -38,9 +38,10 @@ def set_clock(team: ProcessOrg, off: timedelta) -> None:
 
 
 def skip_time(team: ProcessOrg, span: timedelta) -> None:
-    """Stop the coordinator, put every clock forward, and start it again.
+    """Stop the coordinator, advance the clock of all commands by ``span``, and restart the coordinator.
 
-    PostgreSQL keeps its own clock: there a story can skip less than five minutes in all.
+    The PostgreSQL server keeps the real time, so a test that uses it must skip less than five minutes in
+    total.
     """
     file = team.machine("clock") / "off"
     team.stop()

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Commands start as forks of a process that has imported them all: importing is most of a command's time.
+"""A fork server that starts commands quickly, because imports take most of a command's running time.
 
-Each is still a process of its own and a child of the test, with its own directory, environment and pipes.
+The server imports all commands once, and forks for each command. The command still runs in a separate
+process, which becomes a child of the test and has its own working directory, environment, and pipes.
 """
 
 import atexit
@@ -32,12 +33,12 @@ _ONE_AT_A_TIME: Final = threading.Lock()
 
 
 def can_fork(added: dict[str, str]) -> bool:
-    """Whether a fork would be like a new process to whose environment this is added."""
+    """Return whether a fork would behave like a new process that starts with these additional variables."""
     return sys.platform == "linux" and not any(name.startswith(_READ_AT_START) for name in added)
 
 
 class ForkedProcess(subprocess.Popen[str]):
-    """``python -m quorumseal …``.  Only its start differs from a ``Popen``'s."""
+    """A ``Popen`` for ``python -m quorumseal ...`` whose process is started by the fork server."""
 
     def _execute_child(self, *given: Any) -> None:
         words, directory, environment, pipes = given[0], given[5], given[6], given[10:16]
@@ -45,12 +46,14 @@ class ForkedProcess(subprocess.Popen[str]):
         prctl = ctypes.CDLL(None).prctl
         with _ONE_AT_A_TIME:
             origin = _origin()
-            prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # so the orphan becomes ours, to signal and to wait for
+            # Adopt the orphaned process, so that the test can signal it and wait for it.
+            prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
             try:
                 socket.send_fds(origin, [order], [pipes[0], pipes[3], pipes[5]])
                 self.pid, self._child_created = int(origin.recv(20)), True
             except BaseException:
-                _origin.cache_clear()  # a late answer must not reach the next test
+                # Use a new server from now on, so that a late reply cannot reach the next test.
+                _origin.cache_clear()
                 raise
             finally:
                 prctl(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
@@ -62,7 +65,7 @@ def _origin() -> socket.socket:
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         program = [sys.executable, "-P", __file__]
-        environment = {name: each for name, each in os.environ.items() if name.startswith(_READ_AT_START)}
+        environment = {name: value for name, value in os.environ.items() if name.startswith(_READ_AT_START)}
         process = subprocess.Popen(program, stdin=theirs.fileno(), stdout=subprocess.DEVNULL, env=environment)
     atexit.register(process.wait)
     atexit.register(ours.close)
@@ -73,7 +76,8 @@ def _serve() -> None:
     gc.disable()
     commands = import_module("quorumseal.cli.command_table").COMMANDS.values()
     for module in (*(command.module for command in commands), *_IMPORTED_LATE):
-        with suppress(ModuleNotFoundError):  # it needs an add-on that `scripts/without` took out
+        # The module may need an add-on that `scripts/without` removed.
+        with suppress(ModuleNotFoundError):
             import_module(module)
     gc.freeze()
     gc.enable()
@@ -87,8 +91,8 @@ def _serve() -> None:
                 _become(*json.loads(order), streams=streams, others=[told, telling])
             os.write(telling, str(child).encode())
             os._exit(0)
-        for each in (*streams, telling):
-            os.close(each)
+        for descriptor in (*streams, telling):
+            os.close(descriptor)
         os.waitpid(parent, 0)
         line.send(os.read(told, 20))
         os.close(told)
@@ -100,13 +104,14 @@ def _become(
     try:
         for number, stream in enumerate(streams):
             os.dup2(stream, number)
-        for each in (*streams, *others):
-            os.close(each)
+        for descriptor in (*streams, *others):
+            os.close(descriptor)
         sys.stdin = open(0, closefd=False)  # noqa: SIM115
         sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115
         sys.stderr = open(2, "w", buffering=1, errors="backslashreplace", closefd=False)  # noqa: SIM115
         os.chdir(directory)
-        os.environ.update({**environment, **os.environ})  # importing has set some
+        # Keep the variables that were set during the imports.
+        os.environ.update({**environment, **os.environ})
         sys.argv[1:] = words
         runpy.run_module("quorumseal", run_name="__main__")
     except BaseException:

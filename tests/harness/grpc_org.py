@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator in this process, on loopback and the real clock, with the people of ``org``."""
+"""Runs a coordinator's gRPC API in the test process, on the loopback interface and with the real clock.
+
+The members and the policy are those of ``in_memory_org``.
+"""
 
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -51,13 +54,18 @@ def now() -> datetime:
 
 
 def error_of(call: Callable[..., object], *arguments: Any, **named: Any) -> QuorumsealError:
+    """Call a function that must raise a ``QuorumsealError``, and return the error."""
     with pytest.raises(QuorumsealError) as raised:
         call(*arguments, **named)
     return raised.value
 
 
 class GrpcOrg(ExitStack):
-    """Changes are fields of its limits."""
+    """A running gRPC server with its log writer. Use the object as a context manager.
+
+    ``changes`` overrides fields of the server's ``Limits``. If ``founded`` is false, the log starts without a
+    policy.
+    """
 
     def __init__(self, database: str, *, founded: bool = True, **changes: Any) -> None:
         super().__init__()
@@ -91,18 +99,19 @@ class GrpcOrg(ExitStack):
         return self.writer.head.state
 
     def link(self, who: str | PrivateKey, *, address: str = "", patience: float = 0) -> Transport:
-        """Return the link of a person's agent, or of any key."""
+        """Return a client that authenticates with a member's agent key, or with the given private key."""
         key = secret(f"{who}/witness") if isinstance(who, str) else who
         link = connect(address or self.address, TLS.certificate, "acme", key, patience=patience)
         return self.enter_context(closing(link))
 
     def channel(self, *options: tuple[str, int]) -> grpc.Channel:
-        """Return a connection of its own, for calls that no client of ours would make."""
+        """Return a separate raw gRPC channel, for RPCs that the product's client would never make."""
         usual = [("grpc.ssl_target_name_override", SERVER_NAME), ("grpc.use_local_subchannel_pool", 1)]
         credentials = grpc.ssl_channel_credentials(TLS.certificate)
         return self.enter_context(grpc.secure_channel(self.address, credentials, [*usual, *options]))
 
     def invite(self, name: str, *, auditor: bool = False, at: datetime | None = None) -> Invitation:
+        """Store and return an invitation for a new member, as the operator would."""
         with self.storage.writing() as transaction:
             invitation = invite(
                 transaction,
@@ -117,6 +126,7 @@ class GrpcOrg(ExitStack):
         return invitation
 
     def draft(self, version: str = "1.0", by: str = "rita", **notes: Any) -> Request:
+        """Return an unsigned release request without submitting it."""
         said, artifacts = (
             RequestNotes(deadline=now() + 3 * DAY, **notes),
             (subject(content=version.encode()),),
@@ -126,6 +136,7 @@ class GrpcOrg(ExitStack):
         )
 
     def ask(self, version: str = "1.0") -> Request:
+        """Submit a release request as rita, and return the request."""
         asked = self.draft(version)
         self.link("rita").submit(sign(asked, "rita"), ())
         return asked
@@ -136,12 +147,14 @@ class GrpcOrg(ExitStack):
         return asked
 
     def witness(self, name: str = "alice") -> None:
+        """Cosign the current checkpoint as this member, and submit the cosignature."""
         head = self.writer.head
         assert head is not None
         line = cosign(head.state.checkpoint, secret(f"{name}/witness"), f"acme/{name}", at=now())
         self.link(name).cosign(head.checkpoint + line.encode())
 
     def block(self, whose: str, by: str, **changes: Any) -> None:
+        """Have each member in ``by`` submit a block of all keys of the member ``whose``."""
         policy = self.state.policy
         keys = keys_of(whose, policy, self.state.root)
         for label in by.split():
@@ -151,19 +164,24 @@ class GrpcOrg(ExitStack):
             self.link(label).submit(sign(replace(block, **changes), label), ())
 
     def propose(self, by: str = "alice bob", **changes: Any) -> Proposal:
+        """Return a signed proposal for the next policy without submitting it."""
         state = self.state
         policy = replace(state.policy, history=state.policy.lineage, seen=state.witness_state.head)
         return proposal_of(replace(policy, **changes), None, by, state)
 
 
 def token_of(name: str, *, organisation: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:
+    """Return the gRPC metadata that authenticates an RPC as this member's agent."""
     return ((AUTH_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
 
 
 def ask_raw(
     served: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
 ) -> bytes:
-    """Send any bytes, as dan unless a token is given; raise the error as the coordinator has sent it."""
+    """Send arbitrary bytes to an RPC method, as dan unless a token is given, and return the raw response.
+
+    If the RPC fails, raise a ``QuorumsealError`` with the error code exactly as the coordinator sent it.
+    """
     call: Any = served.channel().unary_unary(f"/{SERVICE}/{method}")
     try:
         answer: bytes = call(message, 30, token_of("dan") if token is None else token)
@@ -175,9 +193,14 @@ def ask_raw(
 
 
 def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
-    """Return the enrollment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
+    """Return a signed enrollment of a signing key, such as ``erin/2``, and of the matching agent key.
+
+    To enroll other keys, pass their labels as ``key`` or ``agent_key``.
+    """
     labels = {"key": changes.pop("key", label), "agent_key": changes.pop("agent_key", f"{label}/witness")}
-    keys = {field: secret(each) for field, each in labels.items() if each} | {"voucher": voucher}
+    keys = {field: secret(key_label) for field, key_label in labels.items() if key_label} | {
+        "voucher": voucher
+    }
     fields: dict[str, Any] = {field: Key.of(key.public) for field, key in keys.items()}
     payload = write_payload(Enrollment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
     return join_envelopes(sign_payload(payload, key) for key in keys.values())

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An organization whose log an honest coordinator writes: ``CoordinatorStateMachine``, into a ``MemoryStore``.
+"""An organization whose log is written by the real ``CoordinatorStateMachine`` to a ``MemoryStore``.
 
-alice and bob are engineers, carol and dan are in security, rita only asks, and ci asks for people.  A release
-needs one of each role; two of alice, bob and carol govern; one of them witnesses.  ``alice`` signs with
-the key ``alice``, and her agent has ``alice/witness``.
+The members alice and bob have the engineering role, and carol and dan have the security role. The member rita
+can only make requests, and ci is a machine signer that makes requests on behalf of people. A release needs
+one approval from each of the two roles. The policy administrators and witnesses are alice, bob, and carol: a
+policy needs two of them, and a checkpoint needs one.
+
+A member such as alice signs with the key labeled ``alice``, and her agent uses the key ``alice/witness``.
 """
 
 from collections.abc import Iterator, Sequence
@@ -57,12 +60,12 @@ QUORUM: Final = (need("engineering"), need("security"))
 ROOT: Final = Root(
     organisation="acme",
     quorum=(need("root", 2),),
-    signers=tuple(signer(each, "root") for each in FOUNDERS.split()),
+    signers=tuple(signer(name, "root") for name in FOUNDERS.split()),
 )
 SETTINGS: Final = PolicySettings(
     agents=tuple(
-        AgentKey(name=each, key=key(f"{each}/witness"))
-        for each in ("alice", "bob", "carol", "dan", "rita", "ci")
+        AgentKey(name=name, key=key(f"{name}/witness"))
+        for name in ("alice", "bob", "carol", "dan", "rita", "ci")
     )
 )
 
@@ -70,8 +73,9 @@ SETTINGS: Final = PolicySettings(
 def witnessed_log(
     witnesses: str = FOUNDERS, threshold: int = 1, *, origin: str = "log.acme.example/1", by: str = "log"
 ) -> LogConfig:
+    """Return a log configuration with these witnesses, whose log key has the label ``by``."""
     listed = tuple(
-        Witness(name=f"acme/{owner(each)}", key=key(f"{each}/witness")) for each in witnesses.split()
+        Witness(name=f"acme/{owner(label)}", key=key(f"{label}/witness")) for label in witnesses.split()
     )
     return LogConfig(origin=origin, key=key(by), witnesses=listed, threshold=threshold)
 
@@ -103,7 +107,7 @@ POLICY: Final = Policy(
 
 
 def proposal_of(policy: Policy, root: Root | None, by: str, state: LogState | None) -> Proposal:
-    """Return a policy, perhaps under a new root, signed by these keys."""
+    """Return a proposal for the policy, and for a new root if one is given, signed by the keys in ``by``."""
     policy = replace(policy, root=with_digest(root).digest) if root else policy
     proposal = Proposal(
         root_payload=write_payload(root) if root else None, policy_payload=write_payload(policy)
@@ -114,11 +118,16 @@ def proposal_of(policy: Policy, root: Root | None, by: str, state: LogState | No
 
 
 def founding(root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any) -> Proposal:
+    """Return the signed proposal for an organization's first root and policy."""
     return proposal_of(replace(POLICY, **{"expires": at + 365 * DAY, **changes}), root, by, None)
 
 
 class InMemoryOrg:
-    """People, their coordinator and its clock.  Changes are fields of the policy, or of a statement."""
+    """An organization with an honest coordinator and a simulated clock, ``now``.
+
+    In the constructor and the methods, ``changes`` overrides fields of the policy or statement that is
+    created. Arguments such as ``by`` are key labels, separated by spaces where several keys can sign.
+    """
 
     def __init__(
         self, root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any
@@ -142,6 +151,7 @@ class InMemoryOrg:
 
     @contextmanager
     def step(self) -> Iterator[CoordinatorStateMachine]:
+        """Yield a state machine for the current time, and keep its new state unless the block fails."""
         state_machine = CoordinatorStateMachine(self.state, self.store, at=self.now)
         yield state_machine
         self.state = state_machine.state or self.state
@@ -151,6 +161,7 @@ class InMemoryOrg:
             return state_machine.submit(envelope)
 
     def wait(self, time: timedelta) -> None:
+        """Advance the clock, and let the coordinator process the timers that are due."""
         self.now += time
         with self.step() as state_machine:
             state_machine.process_timers()
@@ -158,7 +169,7 @@ class InMemoryOrg:
     def draft(
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
     ) -> Request:
-        """Return a request with a deadline of three days.  Each version of widget has its own bytes."""
+        """Return an unsigned request with a deadline in three days. Each version has a different artifact."""
         usual = {
             "notes": RequestNotes(deadline=self.now + 3 * DAY).to_json(),
             "artifacts": (subject() if version == "1.0" else subject(content=version.encode()),),
@@ -166,6 +177,7 @@ class InMemoryOrg:
         return request(by, self.state.policy, self.now, action, version=version, **usual | changes)
 
     def ask(self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any) -> Request:
+        """Advance the clock by a minute, submit a signed request, and return the request."""
         self.now += MINUTE
         asked = self.draft(by, action, version, **changes)
         self.submit(sign(asked, by))
@@ -174,6 +186,7 @@ class InMemoryOrg:
     def approve(
         self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
     ) -> Request:
+        """Submit an approval by each key in ``by``, and return the request."""
         for label in by.split():
             self.submit(approval(label, asked, self.now, roles, checks, **changes))
         return asked
@@ -198,7 +211,7 @@ class InMemoryOrg:
         witness: str = "alice",
         **changes: Any,
     ) -> Request:
-        """Ask, approve, sit out a veto window, and witness; also for the other actions."""
+        """Request and approve an action, wait for any veto window to end, and have a witness cosign."""
         asked = self.approve(self.ask("rita", action, version, **changes), by)
         if asked.digest in self.state.open_ceremonies:
             self.wait(self.settings.veto_window)
@@ -206,10 +219,11 @@ class InMemoryOrg:
         return asked
 
     def declare(self, kind: type[Statement], by: str, **fields: Any) -> Statement:
+        """Sign and submit a statement of the class ``kind`` with these fields."""
         return self.submit(sign(kind(signer=owner(by), signed_at=self.now, **fields), by))
 
     def block(self, whose: str, by: str, **changes: Any) -> None:
-        """Have each of these people block all keys of one."""
+        """Have each member in ``by`` submit a block of all keys of the member ``whose``."""
         usual = {
             "policy": self.state.policy.digest,
             "keys": keys_of(whose, self.state.policy, self.state.root),
@@ -218,21 +232,24 @@ class InMemoryOrg:
             self.declare(KeyBlock, label, owner=whose, **usual | changes)
 
     def checkpoint(self) -> bytes:
+        """Return the current checkpoint, signed with the log key."""
         return sign_checkpoint(self.state.checkpoint, secret(self.log_key))
 
     def cosignature(self, witness: str, *, at: datetime | None = None) -> bytes:
+        """Return the current signed checkpoint with this witness's cosignature, without submitting it."""
         line = cosign(
             self.state.checkpoint, secret(f"{witness}/witness"), f"acme/{owner(witness)}", at=at or self.now
         )
         return self.checkpoint() + line.encode()
 
     def look(self, witnesses: str = "alice") -> None:
-        for each in witnesses.split():
+        """Have each of these witnesses cosign the current checkpoint and submit the cosignature."""
+        for witness in witnesses.split():
             with self.step() as state_machine:
-                state_machine.add_cosignature(self.cosignature(each))
+                state_machine.add_cosignature(self.cosignature(witness))
 
     def propose(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> Proposal:
-        """Return the next policy; one with another origin inherits all outcomes."""
+        """Return a signed proposal for the next policy. If it starts a new log, it inherits all outcomes."""
         state = self.state
         policy = replace(
             state.policy, **{"history": state.policy.lineage, "seen": state.witness_state.head, **changes}
@@ -246,6 +263,7 @@ class InMemoryOrg:
             state_machine.adopt_policy(proposal)
 
     def change(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> None:
+        """Propose and adopt the next policy."""
         self.adopt(self.propose(by, root, **changes))
 
     def change_by_newer_version(self, **changes: Any) -> None:
@@ -267,7 +285,7 @@ class InMemoryOrg:
         return request
 
     def force(self, kind: str, body: Any = None, asked: Request | None = None) -> Entry:
-        """Write what no honest coordinator would, if witnesses take it."""
+        """Append an entry without the coordinator's own checks. The witnesses' checks still apply."""
         name = asked.digest if asked else None
         ceremony_state = None if kind == "note" else self.state.open_ceremonies.get(name or "")
         previous, policy = (
@@ -281,9 +299,11 @@ class InMemoryOrg:
         return entry
 
     def case(self, asked: Request) -> CeremonyState:
+        """Return the current state of the request."""
         return load_ceremony(self.store, asked.digest)
 
     def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
+        """Return the inclusion proof for entry ``index`` in the ``size`` entries that start at ``first``."""
         _, nodes = Frontier().extend(
             leaf_hash(stored.entry.data) for stored in self.store.entries[first : first + size]
         )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys by label, the same in every run."""
+"""Test keys that are derived from labels, so that they are the same in every run."""
 
 import hashlib
 from functools import cache
@@ -11,7 +11,11 @@ from tests.harness.authenticators import FakePasskey, FakeSecurityKey
 
 @cache
 def secret(label: str) -> PrivateKey:
-    """Return the key of ``alice``, ``alice/2``, ``alice/witness`` or ``log``; an ending chooses a scheme."""
+    """Return the private key for a label such as ``alice``, ``alice/2``, ``alice/witness``, or ``log``.
+
+    The suffix selects the type of key: ``/phone`` is a passkey, ``/stick`` and ``/p256-stick`` are security
+    keys, and ``/p256`` is a P-256 key. All other labels produce Ed25519 keys.
+    """
     seed = hashlib.sha256(label.encode()).digest()
     match label.rpartition("/")[2]:
         case "phone":
@@ -27,12 +31,14 @@ def secret(label: str) -> PrivateKey:
 
 @cache
 def key(label: str) -> Key:
+    """Return the public key for a label, in the form that a policy lists."""
     return Key.of(secret(label).public)
 
 
 def key_ids(labels: str) -> frozenset[str]:
-    return frozenset(key(each).id for each in labels.split())
+    return frozenset(key(label).id for label in labels.split())
 
 
 def owner(label: str) -> str:
+    """Return the name of the member who owns a key, such as ``alice`` for the label ``alice/phone``."""
     return label.partition("/")[0]

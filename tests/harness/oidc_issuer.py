@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A forge's issuer of tokens on this machine, with the claims that GitHub and GitLab document."""
+"""A local OpenID Connect (OIDC) issuer, whose tokens have the claims that GitHub and GitLab document."""
 
 import json
 from base64 import urlsafe_b64encode
@@ -36,21 +36,23 @@ def write_jwk(name: str, key: RSAPrivateKey) -> dict[str, str]:
 
 
 def write_token(claims: Mapping[str, object], key: RSAPrivateKey, **header: object) -> bytes:
+    """Return a JSON Web Token with these claims, signed with RS256. ``header`` overrides header fields."""
     parts = {"alg": "RS256", "typ": "JWT", "kid": "first"} | header, claims
     signed = b".".join(encode(json.dumps(part).encode()) for part in parts)
     return signed + b"." + encode(key.sign(signed, PKCS1v15(), SHA256()))
 
 
 class FakeOidcIssuer:
-    """It knows one repository, acme/widget."""
+    """Issues CI job tokens for a single repository, acme/widget."""
 
     def __init__(self, address: str = "https://issuer.example", forge: str = "github") -> None:
         self.address, self.forge = address, forge
         self.keys = {"first": rsa_key("first")}
-        """Those that it lists."""
+        """The keys that the issuer publishes, by key ID."""
         self.calls = 0
 
     def job(self, product: str = "widget", machine: str = "pipelines") -> TrustedCiJob:
+        """Return the policy setting that trusts the repository's release workflow."""
         return TrustedCiJob(
             product=product,
             machine=machine,
@@ -62,17 +64,19 @@ class FakeOidcIssuer:
         )
 
     def settings(self, person: str = "rita", machine: str = "pipelines") -> PolicySettings:
+        """Return policy settings that trust the workflow and link its CI account to ``person``."""
         account = CiAccount(host=f"{self.forge}.com", name=person, number=ACCOUNT)
         return PolicySettings(jobs=(self.job(machine=machine),), accounts=(account,))
 
     def policy_lines(self, person: str = "rita", machine: str = "pipelines") -> str:
-        """For the end of a policy.toml."""
+        """Return the equivalent of ``settings`` as TOML, to be appended to a ``policy.toml`` file."""
         job = self.job(machine=machine).to_json()
         job["provider"] = job.pop("forge")
         lines = "".join(f'{name} = "{value}"\n' for name, value in job.items() if name != "product")
         return f'\n[jobs.widget]\n{lines}\n[accounts."{self.forge}.com"]\n{person} = "{ACCOUNT}"\n'
 
     def claims(self, audience: str, version: str = "1.0", at: datetime | None = None) -> dict[str, object]:
+        """Return the claims of a job that was started by pushing the tag for this version."""
         ref, now = f"refs/tags/v{version}", int((at or datetime.now(UTC)).timestamp())
         common = {"iss": self.address, "aud": audience, "sha": COMMIT}
         times = {"iat": now, "nbf": now - 5, "exp": now + 300}
@@ -87,11 +91,12 @@ class FakeOidcIssuer:
     def mint(
         self, audience: str, version: str = "1.0", at: datetime | None = None, **changed: object
     ) -> bytes:
-        """Sign with the key that it lists last."""
+        """Return a token that is signed with the issuer's last key. ``changed`` overrides claims."""
         name, key = [*self.keys.items()][-1]
         return write_token(self.claims(audience, version, at) | changed, key, kid=name)
 
     def answer(self, head: str) -> list[bytes]:
+        """Return the HTTP response to a request for the discovery document or the key set."""
         self.calls += 1
         pages = {
             "/.well-known/openid-configuration": {"issuer": self.address, "jwks_uri": f"{self.address}/keys"},
@@ -103,6 +108,7 @@ class FakeOidcIssuer:
 
 @contextmanager
 def issuing(forge: str = "github") -> Iterator[FakeOidcIssuer]:
+    """Yield an issuer that serves HTTP on the loopback interface."""
     issuer = FakeOidcIssuer(forge=forge)
     with serving(issuer.answer) as place:
         issuer.address = f"http://{place}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An operator's commands in this process, where a story of real processes would only be slower."""
+"""Runs an operator's commands in the test process, which is faster than starting separate processes."""
 
 import shlex
 from contextlib import closing
@@ -24,13 +24,14 @@ DIRECTORY: Final = Path("quorumseal-coordinator")
 
 
 def type_in(line: str, *, ends: int | None = 0) -> CommandResult:
-    """Run ``quorumseal LINE`` in the present directory."""
+    """Run ``quorumseal LINE`` in the current directory. The exit code must be ``ends``, unless None."""
     answer = run(Path(), *shlex.split(line))
     assert ends in (None, answer.exit), answer.text
     return answer
 
 
 def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings:
+    """Run ``coordinator init`` with three signers, and return the new coordinator's settings."""
     type_in(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
     return settings()
 
@@ -40,29 +41,32 @@ def settings() -> CoordinatorSettings:
 
 
 def add_setting(line: str) -> None:
+    """Append a line to ``coordinator.toml``."""
     with (DIRECTORY / "coordinator.toml").open("a") as file:
         file.write(f"{line}\n")
 
 
 def org_of_yesterday() -> InMemoryOrg:
+    """Return an organization that was created a day ago and has approved one release."""
     org = InMemoryOrg(at=truncate_to_milliseconds(datetime.now(UTC)) - DAY)
     org.release()
     return org
 
 
 def log_of(org: InMemoryOrg) -> list[Item]:
+    """Return the organization's entire log as the items of a transfer file."""
     entries, origin = tuple(stored.entry.data for stored in org.store.entries), org.state.policy.log.origin
     return [LogPage(origin=origin, start=0, entries=entries, checkpoint=org.checkpoint(), is_last=True)]
 
 
 def copy_log(org: InMemoryOrg, name: str) -> str:
-    """Write what ``fetch --log`` would."""
+    """Write the organization's log to a transfer file, as ``fetch --log`` would, and return the file name."""
     write_transfer_file(name, log_of(org))
     return name
 
 
 def set_up_founded(options: str = "") -> InMemoryOrg:
-    """Make the directory of a coordinator that has an org's log, and its key."""
+    """Create a data directory with an organization's log and log key, and return the organization."""
     set_up(options)
     org = org_of_yesterday()
     (DIRECTORY / "log.key").unlink()
@@ -73,6 +77,9 @@ def set_up_founded(options: str = "") -> InMemoryOrg:
 
 
 def vouch_for(database: Path | str) -> None:
-    """Spare a copied file of any version the wait for its witnesses."""
+    """Record the database's current location, so that a copied database does not wait for its witnesses.
+
+    This works with every version of the database schema.
+    """
     with closing(Engines(str(database))) as engines, engines.writing() as connection:
         remember_location(connection)

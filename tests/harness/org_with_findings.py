@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An org whose people attach findings and reasons, as agents do."""
+"""An ``InMemoryOrg`` whose members attach findings and reasons to their statements, as real agents do."""
 
 from typing import Any
 
@@ -18,13 +18,14 @@ BUILT = Finding(code="built", mark=Severity.PROVED, says="Built from commit 9c41
 
 
 class OrgWithFindings(InMemoryOrg):
-    """An approval names findings, none by default."""
+    """An organization in which every approval refers to a list of findings, which is empty by default."""
 
     def __init__(self, **changes: Any) -> None:
         super().__init__(**changes)
         self.attachments: dict[str, Attachment] = {}
 
     def attach(self, content: str | bytes) -> str:
+        """Store the content as an attachment, and return the attachment's digest."""
         made = Attachment.of(
             content.encode() if isinstance(content, str) else content, salt=bytes(SALT_BYTES)
         )
@@ -32,11 +33,11 @@ class OrgWithFindings(InMemoryOrg):
         return made.digest
 
     def because(self, why: str, **more: Any) -> dict[str, Any]:
-        """Return the notes of a request."""
+        """Return the ``notes`` field for a request that gives this reason."""
         return dict(RequestNotes(deadline=self.now + 3 * DAY, reason=self.attach(why), **more).to_json())
 
     def found(self, *findings: Finding, why: str | None = None) -> dict[str, Any]:
-        """Return the notes of a decision."""
+        """Return the ``notes`` field for a decision with these findings and an optional reason."""
         reason = None if why is None else self.attach(why)
         return dict(DecisionNotes(findings=self.attach(write_findings(findings)), reason=reason).to_json())
 
@@ -46,6 +47,9 @@ class OrgWithFindings(InMemoryOrg):
         return super().approve(asked, by, roles, checks, **{"notes": self.found(), **changes})
 
     def record(self, version: str = "1.0") -> ReleaseRecord:
+        """Return the release record for this version of widget."""
         cases = ceremonies_of(self.store, "widget", version)
-        at_hand = {each: self.attachments[each] for each in digests_to_read(cases) & self.attachments.keys()}
+        at_hand = {
+            digest: self.attachments[digest] for digest in digests_to_read(cases) & self.attachments.keys()
+        }
         return make_record(cases, self.state, self.store, at_hand, at=self.now)

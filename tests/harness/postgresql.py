@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Databases that last for one test or script."""
+"""Temporary PostgreSQL databases for tests and scripts."""
 
 import uuid
 from collections.abc import Iterator
@@ -8,8 +8,9 @@ from contextlib import contextmanager
 
 @contextmanager
 def empty_database(server: str) -> Iterator[str]:
-    """Yield the address of a new database on this server."""
-    import psycopg  # an extra, which scripts/matrix first leaves out
+    """Yield the URL of a new database on this server, and drop the database afterward."""
+    # The driver is an optional dependency, which scripts/matrix does not install at first.
+    import psycopg
 
     name = f"quorumseal_{uuid.uuid4().hex}"
     with psycopg.connect(server, autocommit=True) as admin:

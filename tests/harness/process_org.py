@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator and its people as real processes, each with a directory of their own, as on separate machines.
+"""Runs a coordinator and its members' commands as real processes, for end-to-end tests.
 
-It imports nothing of the product: stories use only commands, files and ``--json``.
+Each simulated computer is a separate directory. This module imports nothing from the product, so the tests
+interact with it only through commands, files, and ``--json`` output.
 """
 
 import json
@@ -26,7 +27,7 @@ MAX_COMMAND_SECONDS: Final = 300
 
 @dataclass(frozen=True)
 class CommandResult:
-    """How a command ended."""
+    """The exit code, standard output, and standard error of a finished command."""
 
     exit: int
     out: str
@@ -34,7 +35,7 @@ class CommandResult:
 
     @property
     def text(self) -> str:
-        """All that it wrote, as one line: screens wrap."""
+        """All output as a single line, so that assertions do not depend on where the text wraps."""
         return " ".join(f"{self.out} {self.err}".split())
 
     @property
@@ -43,7 +44,7 @@ class CommandResult:
 
     @property
     def code(self) -> str | None:
-        """That of its error."""
+        """The error code at the end of standard error, or None if the command reported no error."""
         found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*(quorumseal .*\s*)?\Z", self.err)
         return found[1] if found else None
 
@@ -55,24 +56,24 @@ def free_address() -> str:
 
 
 class ProcessOrg:
-    """Machines are named after their people; ``carol-new`` would be another one."""
+    """A set of simulated computers, each named after its user, such as ``carol`` or ``carol-new``."""
 
     def __init__(self, directory: Path) -> None:
         self.directory, self.address = directory, free_address()
         self.environment: dict[str, str] = {}
-        """Added for each process that starts from now on."""
+        """Additional environment variables for processes that start from now on."""
         self.forks = not os.environ.get("QUORUMSEAL_DEEP")
-        """Forks are quick, but share the order of their sets, and have imported what they would forget to."""
+        """Whether to use the fork server. Forks are fast, but share a hash seed and hide missing imports."""
         self._started: list[subprocess.Popen[str]] = []
         self._coordinators: dict[str, subprocess.Popen[str]] = {}
 
     def machine(self, name: str) -> Path:
-        """Return the directory that is both its ``~`` and where its commands run."""
+        """Return the computer's directory, which is both its ``HOME`` and its working directory."""
         (self.directory / name).mkdir(exist_ok=True)
         return self.directory / name
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
-        """Start ``quorumseal LINE``, and do not wait for it."""
+        """Start ``quorumseal LINE`` on a computer, and return without waiting for the command to finish."""
         directory = self.machine(machine)
         own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
@@ -88,6 +89,7 @@ class ProcessOrg:
         return process
 
     def finish(self, process: subprocess.Popen[str], *, ends: int | None = 0) -> CommandResult:
+        """Wait for a command, which must print no traceback and exit with ``ends``, unless that is None."""
         out, err = process.communicate(timeout=MAX_COMMAND_SECONDS)
         answer = CommandResult(process.returncode, out or "", err or "")
         assert "Traceback" not in answer.err, answer.err
@@ -95,11 +97,11 @@ class ProcessOrg:
         return answer
 
     def run(self, machine: str, line: str, *, ends: int | None = 0) -> CommandResult:
-        """Run ``quorumseal LINE``; it must end with this exit code, unless that is None."""
+        """Run ``quorumseal LINE``, and assert that its exit code is ``ends``, unless ``ends`` is None."""
         return self.finish(self.spawn(machine, line), ends=ends)
 
     def serve(self, machine: str = OPERATOR) -> subprocess.Popen[str]:
-        """Start a coordinator, and return once it serves or stands by."""
+        """Start a coordinator, and wait until it is either serving or running as a standby."""
         log = self.machine(machine) / "coordinator.log"
         with log.open("a") as written:
             process = self._coordinators[machine] = self.spawn(machine, "coordinator run", stderr=written)
@@ -108,13 +110,19 @@ class ProcessOrg:
         return process
 
     def stop(self, machine: str = OPERATOR) -> None:
+        """Stop the coordinator on this computer, and assert that it exits successfully."""
         process = self._coordinators.pop(machine)
         process.terminate()
         self.finish(process)
 
     def found(self, roles: Mapping[str, str] = THREE, *, options: str = "", policy: str = "") -> "ProcessOrg":
-        """Found acme, which releases widget; or found what the text of a ``policy.toml`` says."""
-        plan = "--product widget " + " ".join(f"--signer {name}={each}" for name, each in roles.items())
+        """Create the organization acme, start its coordinator, and have all initial signers join.
+
+        By default, the organization releases the product widget, and ``roles`` gives each signer's role.
+        Alternatively, ``policy`` is the text of a ``policy.toml`` file. The computer ``consumer`` receives
+        the trust file.
+        """
+        plan = "--product widget " + " ".join(f"--signer {name}={role}" for name, role in roles.items())
         if policy:
             (self.machine(OPERATOR) / "policy.toml").write_text(policy)
             plan = "--policy policy.toml"
@@ -131,51 +139,54 @@ class ProcessOrg:
         return self
 
     def allow_registry(self, host: str, *machines: str) -> None:
-        """Let the agents of these machines contact a registry."""
+        """Allow the agents on these computers to contact a container registry."""
         for machine in machines:
             settings = self.machine(machine) / ".quorumseal/agent.toml"
             settings.write_text(f'fetch = ["oci://{host}"]\n{settings.read_text()}')
 
     def give(self, machine: str, file: Path) -> Path:
-        """Carry a file to a machine."""
+        """Copy a file to a computer, and return the path of the copy."""
         copy = self.machine(machine) / file.name
         copy.write_bytes(file.read_bytes())
         return copy
 
     def carry_log(self, by: str, to: str) -> str:
-        """Carry a member's copy of the log to a machine, and return the file's name."""
+        """Export the log on the computer ``by``, copy it to the computer ``to``, and return the file name."""
         self.run(by, f"fetch --log {by}.transfer")
         return self.give(to, self.machine(by) / f"{by}.transfer").name
 
     def build(self, version: str, content: str = "") -> str:
-        """Put a build of widget on every machine, and return its name."""
+        """Write the same widget artifact to every computer, and return the artifact's file name."""
         name = f"widget-{version}.tar.gz"
         for machine in (path for path in self.directory.iterdir() if path.is_dir()):
             (machine / name).write_text(content or f"widget {version}\n")
         return name
 
     def release(self, version: str, by: str = "alice", approvers: str = "bob carol") -> None:
+        """Build a version of widget, request its release, and have the approvers approve it."""
         self.run(by, f"request widget@{version} {self.build(version)} --yes")
         for name in approvers.split():
             self.run(name, f"approve widget@{version} --yes")
 
     def sign_proposal(self, machine: str, options: str = "") -> CommandResult:
-        """Sign the open proposal, if there is one, by its name, which ``--yes`` requires."""
+        """Sign the open policy proposal, if there is one, and pass its name because ``--yes`` needs it."""
         proposals = self.run(machine, "policy show --json").json["proposals"]
         names = " ".join(proposal["proposal"] for proposal in proposals)
         return self.run(machine, f"policy sign {names} {options} --yes")
 
     def record(self, version: str, machine: str = "alice") -> Any:
+        """Return the release record that ``show --json`` prints for this version."""
         return self.run(machine, f"show widget@{version} --json", ends=None).json["record"]
 
     def state(self, version: str, machine: str = "alice") -> str:
         return str(self.record(version, machine)["verdict"]["state"])
 
     def publish(self, what: str, by: str = "alice") -> None:
-        """Fetch ``widget@1.0`` or ``--status`` for the consumer."""
+        """Fetch ``what``, such as ``widget@1.0`` or ``--status``, into the consumer's directory."""
         self.run(by, f"fetch {what} --to {self.machine('consumer')}")
 
     def verify(self, version: str, options: str = "") -> CommandResult:
+        """Verify a version on the consumer's computer, and return the result even if verification fails."""
         line = f"verify widget-{version}.tar.gz --trust trust.json --version {version} {options}"
         return self.run("consumer", line, ends=None)
 
@@ -194,7 +205,7 @@ class ProcessOrg:
 
 @contextmanager
 def gather(directory: Path) -> Iterator[ProcessOrg]:
-    """Yield a team that has founded nothing yet, and leave none of its processes behind."""
+    """Yield a ``ProcessOrg`` that has no organization yet, and stop all of its processes afterward."""
     team = ProcessOrg(directory)
     try:
         yield team

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator's pen, which writes whatever it is told, and an honest witness."""
+"""A log that accepts any entry, as a malicious coordinator would, and an honest witness that checks it."""
 
 from collections.abc import Sequence
 from copy import copy
@@ -23,13 +23,13 @@ from tests.harness.keys import secret
 
 
 class UncheckedLog:
-    """Entries, tree and proofs.  It is no judge."""
+    """Stores entries and produces checkpoints, proofs, bundles, and status files, but enforces no rules."""
 
     def __init__(
         self, governance: PolicyFixture, at: datetime, *, by: str = "log", inherited: Sequence[Outcome] = ()
     ) -> None:
         self.by = by
-        """The label of its key."""
+        """The label of the log key."""
         self.entries: list[Entry] = []
         self.ceremonies: dict[str, tuple[Entry, ...]] = {}
         self._tree = Frontier()
@@ -38,6 +38,7 @@ class UncheckedLog:
         self.adopt(governance, at, inherited)
 
     def fork(self) -> "UncheckedLog":
+        """Return an independent copy of the log, which can then diverge from the original."""
         other = copy(self)
         other.entries, other.ceremonies = [*self.entries], {**self.ceremonies}
         other._nodes, other._cosigned = {**self._nodes}, [*self._cosigned]
@@ -55,13 +56,13 @@ class UncheckedLog:
         return self.write("commit", at, asked.digest)
 
     def state(self, outcomes: Sequence[Outcome], at: datetime) -> Entry:
-        """Write a status entry."""
+        """Append a status entry that covers these outcomes."""
         return self.write("status", at, body={"head": heads_of(outcomes)[-1]})
 
     def write(
         self, kind: str, at: datetime, ceremony: str | None = None, body: dict[str, JsonValue] | None = None
     ) -> Entry:
-        """Write an entry under the policy in force, after the last one of its ceremony."""
+        """Append an entry under the active policy, linked to the previous entry of the same ceremony."""
         before = self.ceremonies.get(ceremony or "", ())
         previous = before[-1].digest if before else None
         policy = self.governance.policy.digest
@@ -82,16 +83,19 @@ class UncheckedLog:
         return Checkpoint(self.governance.policy.log.origin, self._tree.size, self._tree.root())
 
     def cosign(self, laptops: str, at: datetime) -> None:
-        """Cosign the present checkpoint without reading anything, as a thief would."""
+        """Cosign the current checkpoint without checking the log, as an attacker with stolen keys would."""
         lines = (
-            cosign(self.checkpoint, secret(f"{each}/witness"), witness_name(each), at=at)
-            for each in laptops.split()
+            cosign(self.checkpoint, secret(f"{laptop}/witness"), witness_name(laptop), at=at)
+            for laptop in laptops.split()
         )
         self._cosigned.append((self._tree.size, self._sign_checkpoint() + "".join(lines).encode()))
 
     def proofs(self, entry: Entry) -> tuple[InclusionProof, ...]:
-        """Return proofs to the first cosigned checkpoints that hold an entry, or else to the present one."""
-        index = max(index for index, each in enumerate(self.entries) if each == entry)
+        """Return an entry's inclusion proofs for the earliest cosigned checkpoints that include the entry.
+
+        If there is no such checkpoint, return a proof for the current checkpoint, without cosignatures.
+        """
+        index = max(index for index, logged in enumerate(self.entries) if logged == entry)
         notes = [(size, note) for size, note in self._cosigned if size > index][:MAX_PROOFS]
         return tuple(
             InclusionProof(
@@ -132,15 +136,16 @@ class UncheckedLog:
 
 
 class HonestWitness:
-    """It reads what is new, and cosigns only the tree that it has computed itself."""
+    """A witness that checks new entries, and cosigns only a checkpoint that it has computed itself."""
 
     def __init__(self, laptop: str, pinned: str) -> None:
         self.laptop, self._pinned = laptop, pinned
         self.ledger: WitnessState | None = None
         self.error: str | None = None
-        """The code with which it refused its last look."""
+        """The code of the error that made the witness reject the log in its latest check, if any."""
 
     def look(self, log: UncheckedLog, at: datetime) -> bool:
+        """Check the new entries, cosign the checkpoint if they are valid, and return whether they were."""
         try:
             self.ledger, self.error = self._read(log, at), None
         except QuorumsealError as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real ``vault server -dev`` on loopback, with its transit engine.  Tests ask for the fixture ``vault``."""
+"""Runs a real ``vault server -dev`` with the transit secrets engine. Tests use the ``vault`` fixture."""
 
 import json
 import shutil
@@ -22,13 +22,14 @@ _MAX_START_SECONDS: Final = 120
 
 
 class VaultServer:
-    """One serves many tests, so each names keys of its own."""
+    """A running Vault server. Many tests share the server, so each test must use its own key names."""
 
     def __init__(self, address: str, log: Path) -> None:
         self.address, self._log = address, log
         self.environment = {"VAULT_ADDR": f"http://{address}", "VAULT_TOKEN": TOKEN}
 
     def call(self, method: str, path: str, **body: Any) -> Any:
+        """Call Vault's HTTP API with the root token, and return the parsed response."""
         with closing(HTTPConnection(self.address, timeout=60)) as link:
             link.request(method, f"/v1/{path}", json.dumps(body) if body else None, {"X-Vault-Token": TOKEN})
             answer = link.getresponse()
@@ -37,16 +38,18 @@ class VaultServer:
         return json.loads(text or "null")
 
     def make_key(self, name: str, kind: str = "ecdsa-p256") -> str:
-        """Return its public half in PEM.  Other kinds are ``ed25519`` and ``rsa-3072``."""
+        """Create a key, and return its public key as PEM. Other kinds are ``ed25519`` and ``rsa-3072``."""
         self.call("POST", f"transit/keys/{name}", type=kind)
         return self._newest(name)
 
     def rotate(self, name: str) -> str:
+        """Create a new version of the key, and return the new public key as PEM."""
         self.call("POST", f"transit/keys/{name}/rotate")
         return self._newest(name)
 
     @contextmanager
     def sealed(self) -> Iterator[None]:
+        """Seal Vault for the duration of the ``with`` block, so that it refuses to sign."""
         self.call("PUT", "sys/seal")
         try:
             yield

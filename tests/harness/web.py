@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Web servers on this machine: one sends whatever bytes it is told to, one answers by a handler."""
+"""Local web servers: ``serving`` sends arbitrary bytes, and ``http_server`` uses a handler class."""
 
 import socket
 import ssl
@@ -10,12 +10,17 @@ from threading import Thread
 
 
 def page(body: bytes, status: int = 200, header: str = "Server: stage") -> list[bytes]:
+    """Return an HTTP response as two chunks, the headers and the body."""
     return [f"HTTP/1.1 {status} X\r\n{header}\r\nContent-Length: {len(body)}\r\n\r\n".encode(), body]
 
 
 @contextmanager
 def serving(answer: Callable[[str], Iterable[bytes]], tls: ssl.SSLContext | None = None) -> Iterator[str]:
-    """Yield its host and port.  ``answer`` gets the head of each request."""
+    """Run a server, and yield its address as ``host:port``.
+
+    The server calls ``answer`` with the request line and headers of each request, and sends the chunks that
+    ``answer`` returns.
+    """
 
     def serve() -> None:
         while True:
@@ -42,18 +47,19 @@ def serving(answer: Callable[[str], Iterable[bytes]], tls: ssl.SSLContext | None
 
 
 class QuietHandler(BaseHTTPRequestHandler):
-    """Writes no line for each call."""
+    """A request handler that does not log requests."""
 
     def log_message(self, *_: object) -> None: ...
 
 
 class _Server(ThreadingHTTPServer):
-    request_queue_size = 128  # of five, the kernel drops callers that come at once, for seconds
+    # With the default of five, the kernel drops simultaneous connections, which delays them for seconds.
+    request_queue_size = 128
 
 
 @contextmanager
 def http_server(handler: Callable[..., BaseHTTPRequestHandler]) -> Iterator[str]:
-    """Answer calls by a handler until the end; yield the address."""
+    """Run an HTTP server with this handler for the duration of the ``with`` block, and yield its URL."""
     with _Server(("127.0.0.1", 0), handler) as server:
         thread = Thread(target=server.serve_forever, args=(0.01,), daemon=True)
         thread.start()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Small slips that a programmer could make in a module, one at a time.
+"""Generates mutants of a module, each with one small mistake that a programmer could make.
 
-Constants, bounds in annotations and properties are changed, too: many rules stand there.
+Constants, bounds in type annotations, and properties are mutated too, because they implement many rules.
 """
 
 import ast
@@ -38,48 +38,50 @@ _FUNCTIONS: Final = {
 
 
 class Mutant(NamedTuple):
-    """One node of a module's tree, and what stands in its place."""
+    """A node in a module's syntax tree, and the node that replaces it."""
 
     node: ast.expr | ast.stmt
     replacement: ast.AST
 
     def __str__(self) -> str:
-        before, after = (" ".join(ast.unparse(each).split()) for each in self)
+        before, after = (" ".join(ast.unparse(node).split()) for node in self)
         return f"{self.node.lineno}: {before}  ->  {after}"
 
     def plant(self, tree: ast.Module) -> ast.Module:
-        """Change the tree in which the mutant was found."""
+        """Apply the mutation in place to the tree in which the mutant was found, and return that tree."""
         node, replacement = self
 
         class Planter(ast.NodeTransformer):
-            def visit(self, each: ast.AST) -> ast.AST:
-                return replacement if each is node else self.generic_visit(each)
+            def visit(self, visited: ast.AST) -> ast.AST:
+                return replacement if visited is node else self.generic_visit(visited)
 
         Planter().visit(tree)
         return tree
 
 
 def find_mutants(node: ast.AST) -> Iterator[Mutant]:
+    """Yield every mutant of this node and of its descendants."""
     match node:
         case ast.Expr(value=ast.Constant()) | ast.Call(func=ast.Name(id="TypeVar")) | ast.arg():
-            return  # docstrings and types do not run
+            # Docstrings and types do not affect behavior.
+            return
         case ast.AnnAssign(annotation=ast.Name(id="TypeAlias")):
             yield from _find_in_type(node)
             return
         case ast.expr():
-            yield from (Mutant(node, each) for each in (*_changed(node), *_shortened(node)))
+            yield from (Mutant(node, replacement) for replacement in (*_changed(node), *_shortened(node)))
         case ast.stmt():
-            yield from (Mutant(node, each) for each in _changed_statement(node))
+            yield from (Mutant(node, replacement) for replacement in _changed_statement(node))
     for child in ast.iter_child_nodes(node):
         is_type = child is getattr(node, "returns", None) or child is getattr(node, "annotation", None)
         yield from _find_in_type(child) if is_type else find_mutants(child)
 
 
 def _find_in_type(node: ast.AST) -> Iterator[Mutant]:
-    """Only the calls in a type are values: ``Between(1, 64)``."""
-    for each in ast.walk(node):
-        if isinstance(each, ast.Call):
-            yield from find_mutants(each)
+    """Yield the mutants of calls in a type annotation, such as ``Between(1, 64)``. Other parts do not run."""
+    for descendant in ast.walk(node):
+        if isinstance(descendant, ast.Call):
+            yield from find_mutants(descendant)
 
 
 def _changed_statement(node: ast.stmt) -> Iterator[ast.AST]:
@@ -91,7 +93,7 @@ def _changed_statement(node: ast.stmt) -> Iterator[ast.AST]:
         case ast.AugAssign():
             yield from (ast.Pass(), ast.Assign([node.target], node.value, lineno=node.lineno))
         case ast.If():
-            yield from (_with(node, test=ast.Constant(each)) for each in (True, False))
+            yield from (_with(node, test=ast.Constant(value)) for value in (True, False))
 
 
 def _changed(node: ast.expr) -> Iterator[ast.AST]:

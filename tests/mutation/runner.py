@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # ruff: noqa: T201 - a program, which prints
-"""Run tests/kernel against mutants of the kernel; fail unless tests kill 95 % of those that import.
+"""Run tests/kernel against mutants of the kernel, and fail if the tests detect too few of them.
 
-No file is changed.  Each mutant lives in a forked process, which ends at the first failure.  The tests are
-called without pytest, whose start would take longer than most mutants live.
+The tests must kill 95% of the mutants that can be imported, or 85% of a sample. No file is changed: each
+mutant runs in a forked process, which exits at the first test failure. The tests are called without pytest,
+because starting pytest would take longer than testing most mutants.
 """
 
 import argparse
@@ -31,30 +32,30 @@ from tests.mutation.mutants import Mutant, find_mutants
 PROJECT: Final = Path(__file__).parents[2]
 SAMPLE, MAX_PROCESSOR_SECONDS = 40, 30
 MIN_KILLED, MIN_KILLED_OF_SAMPLE = 0.95, 0.85
-"""By chance alone, a sample would often fall below the first."""
+"""The required share of killed mutants. A sample has a lower limit, because its result varies by chance."""
 
 
 class MutantResult(IntEnum):
-    """As an exit code."""
+    """The result of testing one mutant, which is also the exit code of the forked process."""
 
     SURVIVED = 0
     KILLED = 10
-    """A test got another answer than it expects."""
+    """A test got a different result than it expected."""
     CRASHED = 11
-    """A test met an exception that is no error.  That kills, too, but says less about the test."""
+    """A test raised an unexpected exception. This also kills the mutant, but says less about the test."""
     FAILED_AT_IMPORT = 12
     TIMED_OUT = -signal.SIGPROF
 
 
 def run_tests(module: Path) -> MutantResult:
-    """Run the module's own tests first."""
+    """Run the kernel's tests until one fails, starting with the tests of the mutated module."""
     files = sorted(PROJECT.glob("tests/kernel/test_*.py"))
     for file in sorted(files, key=lambda path: path.name != f"test_{module.name}"):
         try:
             tests = vars(import_module(f"tests.kernel.{file.stem}"))
         except Exception:
             return MutantResult.FAILED_AT_IMPORT
-        for test in (each for name, each in tests.items() if name.startswith("test_")):
+        for test in (function for name, function in tests.items() if name.startswith("test_")):
             is_table = "subtests" in inspect.signature(test).parameters
             try:
                 test(SimpleNamespace(test=nullcontext)) if is_table else test()
@@ -66,6 +67,7 @@ def run_tests(module: Path) -> MutantResult:
 
 
 def try_in_child(module: Path, tree: ast.Module, mutant: Mutant | None) -> MutantResult:
+    """Run the tests in a forked process that imports the mutant, or the unchanged module if it is None."""
     if child := os.fork():
         return MutantResult(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
     signal.setitimer(signal.ITIMER_PROF, MAX_PROCESSOR_SECONDS)
@@ -80,7 +82,7 @@ def try_in_child(module: Path, tree: ast.Module, mutant: Mutant | None) -> Mutan
 
 
 def import_all_but_the_kernel() -> None:
-    """So that no child has to."""
+    """Import the tests' dependencies once, so that each forked process imports only the kernel and tests."""
     for file in PROJECT.glob("tests/kernel/test_*.py"):
         import_module(f"tests.kernel.{file.stem}")
     for name in [

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A mutator that finds too little, or plants nothing, would make any tests look good or bad."""
+"""Tests the mutant generator, because missing or ineffective mutants would make the score meaningless."""
 
 import ast
 

@@ -361,7 +361,8 @@ def _repeat_finished_request(organization: Organization, request: ReviewedReques
         organization.tell(f"{requester.name} repeats the request for {version}, and gets the error {error}.")
         return
     organization.tell(
-        f"{requester.name} repeats the request for {version}, and {reviewer.name} runs `approve --reapprove`.",
+        f"{requester.name} repeats the request for {version}, and {reviewer.name} runs"
+        " `approve --reapprove`.",
         "request repeated after its review was used",
     )
     organization.attempt(reviewer, "approve --reapprove --yes")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``people`` are those of ``tests.harness.in_memory_org``; a test that is marked with ``policy`` changes theirs."""
+"""Fixtures for the members of ``tests.harness.in_memory_org``. The ``policy`` marker changes their policy."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random stories, played with real keys against the kernel, and judged by an oracle that shares no code.
+"""Randomized simulations that run the kernel with real keys and compare it with an independent model.
 
-``ceremonies`` plays one ceremony of a random team (``teams``) under a hostile coordinator.  ``years`` plays
-the life of one team, and ``consumers`` asks about its releases with true and forged files of any age.
-``oracle`` is told what really happened.  A failure prints its seed and its story; ``explore(play, [seed])``
-plays it again.
+``ceremonies`` simulates one request of a random team (see ``teams``) under a malicious coordinator.
+``org_lifetime`` simulates the history of one team, and ``consumers`` verifies that team's releases with
+genuine and forged files of any age. The model in ``oracle`` is told what really happened, and shares no code
+with the kernel.
+
+A failure prints its seed and the sequence of events. To replay it, call ``explore(play, [seed])``.
 """

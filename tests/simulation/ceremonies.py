@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One ceremony under a hostile coordinator, who has the log's key, the approval page and some laptops."""
+"""Simulates a request in which an attacker controls the coordinator, the approval page, and some laptops."""
 
 from datetime import datetime, timedelta
 from enum import StrEnum
@@ -40,7 +40,7 @@ from tests.simulation.scenario import RandomScenario, in_words
 
 
 class Attack(StrEnum):
-    """Any coordinator may also drop and reorder decisions, and commits whatever they say."""
+    """The coordinator's attacks. In every case, it can also drop or reorder decisions, and always commits."""
 
     FORGE = "forges approvals"
     ABORT = "aborts, and goes on"
@@ -62,7 +62,7 @@ def play(story: RandomScenario) -> None:
 
 
 class HostileCeremony:
-    """An *obstacle* is a rejection, an abort or a new policy."""
+    """One simulated request. In this class, an obstacle means a rejection, an abort, or a new policy."""
 
     def __init__(self, story: RandomScenario) -> None:
         self.story = story
@@ -253,7 +253,7 @@ class HostileCeremony:
             self.story.tell(f"it is {self.now:%F}")
 
     def _date(self) -> datetime:
-        """What the coordinator writes as the time."""
+        """Return the timestamp that the coordinator writes into an entry."""
         if self._uses(Attack.BACKDATE):
             return START - DAY * self.story.chance(0.03)
         return self.now + 2 * DAY * self._uses(Attack.POSTDATE)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Consumers with files of any age, and thieves with the log's key, all former laptops, and up to two more."""
+"""Simulates consumers who verify genuine and forged files of any age.
+
+The attackers have the log key, all laptops that are no longer in use, and up to two other laptops.
+"""
 
 from typing import Final
 
@@ -36,7 +39,7 @@ def play(story: RandomScenario) -> None:
 
 
 class VerificationAttempt:
-    """One consumer asks about one bundle, with up to two status files."""
+    """One consumer's verification of one bundle, with up to two status files."""
 
     def __init__(self, years: OrgLifetime) -> None:
         self.years, self.story = years, years.story
@@ -106,7 +109,7 @@ class VerificationAttempt:
         )
 
     def _draw_forgery(self) -> Forgery:
-        """Mostly under the newest policy in which thieves have enough laptops."""
+        """Forge a release, usually under the newest policy for which the attackers have enough laptops."""
         story, eras = self.story, list(self.years.governance)
         best = max(
             reversed(eras), key=lambda period: min(ROOT_SEATS, len(period.team.intersection(self.stolen)))
@@ -134,7 +137,7 @@ class VerificationAttempt:
         )
 
     def _draw_statuses(self, era: PolicyPeriod, invented: list[Outcome], *, forged: float) -> list[Status]:
-        """Return those that open."""
+        """Choose genuine or forged status files, and return those that pass verification."""
         statuses = []
         for _ in range(self.story.choice((0, 1, 1, 1, 2, 2))):
             snapshot, is_forged = self._draw_snapshot(era), self.story.chance(forged)
@@ -156,7 +159,7 @@ class VerificationAttempt:
         return True
 
     def _true_status(self, snapshot: Snapshot) -> tuple[Status, bytes]:
-        """As it was published, or signed again today, with revocations since then as recent."""
+        """Return a genuine status file, as published or signed again today with the later revocations."""
         story, records, written = self.story, self.years.records, snapshot.log.fork()
         signed_at = story.choice((snapshot.entry.at, self.consumer.at))
         since = [
@@ -177,7 +180,7 @@ class VerificationAttempt:
         return status, written.status_file(snapshot.entry, outcomes, signed_at, recent=requests)
 
     def _forge_status(self, snapshot: Snapshot, invented: list[Outcome]) -> tuple[Status, bytes]:
-        """Without some revocations, and with what thieves invented; under the true entry, or their own."""
+        """Forge a status file that omits revocations and invents outcomes, with a real or forged entry."""
         story, written, at = self.story, snapshot.log.fork(), self.consumer.at
         spared = snapshot.era.seen if story.chance(0.7) else ()
         kept = [act for act in snapshot.listed if act in spared or not act.revokes or story.chance(0.2)]
@@ -212,7 +215,7 @@ class VerificationAttempt:
         return verdict == "accepted"
 
     def _draw_snapshot(self, era: PolicyPeriod) -> Snapshot:
-        """One of the last, or of the time of a bundle's policy and the next two, or any."""
+        """Choose one of the latest snapshots, one from this policy or the next two, or any snapshot."""
         snapshots = self.years.snapshots
         near = [snapshot for snapshot in snapshots if 0 <= snapshot.era.number - era.number <= 2]
         return self.story.choice(self.story.choice((snapshots[-1:], snapshots[-2:], near, near, snapshots)))

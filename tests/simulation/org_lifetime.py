@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An honest team of four releases and revokes, while people leave, laptops are stolen and logs are lost."""
+"""Simulates an honest team of four that releases and revokes through departures, thefts, and lost logs."""
 
 from collections.abc import Iterable, Sequence
 from copy import copy
@@ -40,7 +40,7 @@ RULES: Final = tuple(
 
 
 class ActionArtifacts(Frozen):
-    """What an act left behind."""
+    """The documents that an approved action produced."""
 
     request: Request
     entries: tuple[Entry, ...]
@@ -49,7 +49,7 @@ class ActionArtifacts(Frozen):
 
 
 class Snapshot(Frozen):
-    """The log at a witnessed status entry."""
+    """The state of the log at a status entry that witnesses have cosigned."""
 
     era: PolicyPeriod
     log: UncheckedLog
@@ -58,7 +58,7 @@ class Snapshot(Frozen):
 
 
 class OrgLifetime:
-    """One witness reads for all honest laptops, and those that are open cosign what it accepts."""
+    """One team's history. A single witness checks the log, and honest laptops that are online cosign it."""
 
     def __init__(self, story: RandomScenario) -> None:
         self.story, self.now = story, START
@@ -203,7 +203,7 @@ class OrgLifetime:
         return is_cosigned
 
     def _fields(self, era: PolicyPeriod, origin: str, listed: Sequence[ApprovedAction]) -> dict[str, Any]:
-        """Return what a policy says of an era.  A new log may list fewer acts, and so restates each head."""
+        """Return the policy fields for a period. A new log can omit actions, so each head is recomputed."""
 
         def head(acts: Iterable[ApprovedAction]) -> str:
             return heads_of(self.outcomes(acts))[-1]

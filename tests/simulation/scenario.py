@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What one seed makes happen, in words."""
+"""The seeded source of randomness for a simulation, and the readable account of what happened in it."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -10,7 +10,7 @@ _Item = TypeVar("_Item")
 
 
 class RandomScenario(Random):
-    """The only source of chance.  Draw from sequences: the order of a set differs from run to run."""
+    """A simulation's only source of randomness. Choose from sequences, because set order varies by run."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
@@ -28,11 +28,11 @@ class RandomScenario(Random):
         return self.random() < probability
 
     def some(self, items: Sequence[_Item], probability: float = 0.5) -> list[_Item]:
-        return [each for each in items if self.chance(probability)]
+        return [item for item in items if self.chance(probability)]
 
 
 def explore(play: Callable[[RandomScenario], None], seeds: Iterable[int]) -> Counter[str]:
-    """Play one story for each seed, and return what they reached."""
+    """Run one simulation for each seed, and return the situations that the simulations covered."""
     reached = Counter[str]()
     for seed in seeds:
         story = RandomScenario(seed)

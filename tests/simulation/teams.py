@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A random team with one rule, and what its people ask and say: first as facts, then as signed documents."""
+"""Generates a random team, rule, request, and decisions, both as model facts and as signed documents."""
 
 from collections.abc import Iterator
 from dataclasses import replace as replace_fact
@@ -35,7 +35,7 @@ class RandomCeremony(Frozen):
 
 
 def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> RandomCeremony:
-    """Return a request that is barely approved, or one fact away from that: mistakes live at this border."""
+    """Return a request that is barely approved or barely not approved, since bugs occur at that boundary."""
     action = story.choice(["release"] * 8 + ["break-glass"] * 3 + ["revoke", "hold"])
     is_raid = story.chance(0.2)
     while not (case := _draw_any_case(story, action, dated, is_raid=is_raid)).is_approved:
@@ -53,7 +53,7 @@ def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> Random
 
 
 def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
-    """In a raid only the thieves want it, and a changed page gets every passkey to sign."""
+    """Return any case. In a raid, only attackers approve, and a modified page makes all passkeys sign."""
     settings, stolen = _draw_settings(story, action), story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
     if is_raid:
         approvals = [replace_fact(draw_approval(story, who), by_passkey=False) for who in stolen]
@@ -118,7 +118,7 @@ def _draw_request(story: RandomScenario, settings: ModelPolicy, dated: datetime)
 
 
 def draw_approval(story: RandomScenario, who: str) -> ModelDecision:
-    """People are careless: they approve their own requests, in roles that they lack, and without checks."""
+    """Return a random approval, which may be a self-approval, claim a role wrongly, or omit checks."""
     return ModelDecision(
         who=who,
         by_passkey=story.chance(0.4),
@@ -144,8 +144,10 @@ def describe(case: RandomCeremony) -> Iterator[str]:
     yield from (f"{who} holds {in_words(roles)}" for who, roles in settings.roles_of.items())
     needs = (f"{role.seats} of {role.name} (checks: {in_words(role.checks)})" for role in settings.quorum)
     yield f"a {settings.action} needs {' and '.join(needs)}; waivable: {in_words(settings.waivable)}"
-    yield f"{in_words(settings.requesters)} may ask, and {'count' if settings.requester_counts else 'do not count'}"
-    yield f"veto: {in_words(settings.veto)}; witnesses: {settings.threshold} of {in_words(settings.witnesses)}"
+    counts = "count" if settings.requester_counts else "do not count"
+    yield f"{in_words(settings.requesters)} may make requests, and {counts}"
+    witnesses = f"{settings.threshold} of {in_words(settings.witnesses)}"
+    yield f"veto: {in_words(settings.veto)}; witnesses: {witnesses}"
     yield f"the policy expires on {settings.expires:%F}; stolen: {in_words(case.stolen)}"
     yield (
         f"{asked.who} asks{' by passkey' * asked.by_passkey} for {asked.on_behalf_of or 'nobody else'},"
@@ -155,7 +157,7 @@ def describe(case: RandomCeremony) -> Iterator[str]:
 
 
 def draw_label(story: RandomScenario, who: str, *, by_passkey: bool) -> str:
-    """Everybody has two keys of their own."""
+    """Return the label of a key for this signer. Each signer has two keys besides a passkey."""
     return f"{who}/phone" if by_passkey else story.choice((who, f"{who}/2"))
 
 

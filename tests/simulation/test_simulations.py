@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No story breaks a promise, and together they reach both verdicts and each kind of event."""
+"""Checks that no simulation violates a guarantee, and that they cover both verdicts and all event types."""
 
 import ast
 import sys

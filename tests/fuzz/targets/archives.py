@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Artifacts: tar, zip, .deb and saved images, the four packings, and what installers' files are found to say.
+"""Fuzzes the artifact readers: tar, zip, .deb, saved images, compression, and the analysis of install files.
 
-The first byte chooses a wrapping, which is put on after the change: checksums would shield the readers.
-The reader calls any exception "damaged", so the oracle is another: Python's own tarfile and zipfile must find
-no file that an inventory without a warning lacks.
+The first byte selects a container format, which is applied after the mutation so that checksums stay valid.
+The reader reports any exception as a damaged archive, so crashes cannot serve as the oracle. Instead, if an
+inventory has no warning, it must list every file that Python's ``tarfile`` and ``zipfile`` find.
 """
 
 import bz2
@@ -41,8 +41,8 @@ def with_checksums(data: bytes) -> bytes:
 
 
 def _files(data: bytes) -> dict[str, bytes]:
-    """A name, a line's end, and the content; so that the fuzzer may change a content's length."""
-    parts = (each.partition(b"\n") for each in data.split(_NEXT))
+    """Parse the input into files, each a name, a newline, and content whose length the fuzzer can change."""
+    parts = (part.partition(b"\n") for part in data.split(_NEXT))
     return {name[:200].replace(b"\0", b"").decode(errors="replace") or "a": text for name, _, text in parts}
 
 
@@ -150,13 +150,13 @@ def seeds() -> Iterator[bytes]:
         first + entry("package/b", "2", pax={"path": "package/é", "size": "1", "mtime": "1.5"}),
         entry("all", b"13 comment=a\n", kind=b"g") + entry("etc/.wh.a") + entry("etc/.wh..wh..opq"),
     ]
-    yield from (bytes([wrapping]) + each for each in tars for wrapping in (2, 3, 4, 5))
+    yield from (bytes([wrapping]) + tar for tar in tars for wrapping in (2, 3, 4, 5))
     packings: list[Callable[[bytes], bytes]] = [partial(gzip.compress, mtime=0), bz2.compress, lzma.compress]
     packings += [zstd.compress] if (zstd := load_zstd()) else []
     yield from (b"\0" + pack(tar(first)) for pack in packings)
     yield b"\0" + deb(("control.tar.xz", lzma.compress(_CONTROL)), ("data.tar", first))
     yield b"\0#!/bin/sh\n" + _plain_zip(is_wide=False)
-    yield from (b"\1" + each for each in (_plain_zip(is_wide=False), _plain_zip(is_wide=True)))
+    yield from (b"\1" + archive for archive in (_plain_zip(is_wide=False), _plain_zip(is_wide=True)))
     yield b"\1" + zipped({"a.py": "import os", "b/": ""})
     for saved_by_docker in (False, True):
         saved = image(first, saved_by_docker=saved_by_docker, Entrypoint=["a"], Env=["A=b"], User="a")

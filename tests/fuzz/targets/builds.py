@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a build hands in beside its artifacts.  Nobody has signed it, but for provenance."""
+"""Fuzzes the parsers of build evidence, which is unsigned, and of provenance attestations."""
 
 import json
 from base64 import b64decode, b64encode
@@ -25,7 +25,10 @@ _ATTESTATION: Final = Path(__file__).parents[2] / "inspect/attestations/github.j
 
 
 def read_evidence(data: bytes) -> None:
-    """Without the net that calls any exception "damaged".  A first ``!`` puts the rest into an envelope."""
+    """Parse evidence without the handler that reports any exception as a damaged file.
+
+    If the input starts with ``!``, the rest is wrapped in an envelope.
+    """
     if data.startswith(b"!"):
         data = b'{"payloadType":"application/vnd.in-toto+json","payload":"%b"}' % b64encode(data[1:])
     is_manifest(data)
@@ -77,10 +80,10 @@ def evidence() -> Iterator[bytes]:
 
 @cache
 def _attested() -> tuple[list[str], str]:
-    """Return the digests and the source that the true attestation is about."""
+    """Return the artifact digests and the source that the genuine attestation describes."""
     said = json.loads(b64decode(json.loads(_ATTESTATION.read_bytes())["dsseEnvelope"]["payload"]))
     workflow = said["predicate"]["buildDefinition"]["externalParameters"]["workflow"]
-    digests = [f"sha256:{each['digest']['sha256']}" for each in said["subject"]]
+    digests = [f"sha256:{subject['digest']['sha256']}" for subject in said["subject"]]
     return digests, f"{workflow['repository'].removeprefix('https://')}@{workflow['ref']}"
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is done with a bundle and a status file beyond verifying them."""
+"""Fuzzes the code, other than the verifier, that reads bundles and status files."""
 
 from argparse import Namespace
 from collections.abc import Iterator
@@ -69,7 +69,7 @@ def _ask_machine(_: str | None) -> set[object]:
 
 
 def _use(user: int, lines: list[bytes]) -> set[object]:
-    """Return what is vouched for."""
+    """Pass the files to the selected consumer, and return what that consumer reports as verified."""
     status = b"".join(statuses_in(lines)[-1:])
     with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:
         for name, data in (
@@ -93,7 +93,7 @@ def _honest(user: int) -> set[object]:
 
 
 def _audit(theft: CompromiseLevel, draft: bytes) -> None:
-    """This thief has overheard nothing: the drafts are of another history than the org's log."""
+    """Audit a forged draft. No signatures are replayed, because the honest drafts belong to another log."""
     with open_temporary_store() as store, TemporaryDirectory() as directory, chdir(directory):
         audit = AuditContext(Replay(_ORG.items(), store, at=AT), Period())
         lines = Attacker(theft).seal(draft)
@@ -104,7 +104,7 @@ def _audit(theft: CompromiseLevel, draft: bytes) -> None:
 
 
 def use_files(data: bytes) -> None:
-    """The first byte chooses the user, and the draft follows."""
+    """Run one input. The first byte selects the code that reads the files, and the rest is a draft."""
     user = sum(data[:1]) % 4
     if user == 3:
         return _audit(CompromiseLevel(sum(data[1:2]) % len(CompromiseLevel)), data[2:])
@@ -124,7 +124,7 @@ def drafts() -> Iterator[bytes]:
             yield from (user + theft + honest_drafts()[name] for user in (b"0", b"1", b"2"))
     yield b"03" + honest_drafts()["release-by-phone"]
     yield b"31" + honest_drafts()["release"]
-    yield from (b"30" + each for each in (_BUNDLE, _STATUS))
+    yield from (b"30" + document for document in (_BUNDLE, _STATUS))
     status = read_file(_STATUS, StatusFile).status
     yield b"31%b\n%b" % (status.payload, _STATUS.replace(canonical_json(status.to_json()), b"<e0 log>"))
 

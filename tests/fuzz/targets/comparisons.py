@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two packages, as ``compare`` reads them; and the layers of an image, as they are stacked."""
+"""Fuzzes the comparison of two packages by ``compare``, and the merging of a container image's layers."""
 
 import math
 import re
@@ -43,7 +43,7 @@ def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
 
 
 def _entry(name: str, text: bytes) -> bytes:
-    """A directory ends with ``/``, a link with ``@``, and what runs as its owner with ``*``."""
+    """Return a tar entry. A name ends in ``/`` for a directory, ``@`` for a link, or ``*`` for setuid."""
     if name.endswith("@"):
         return entry(name[:-1], kind=SYMTYPE, link=text.decode(errors="replace"))
     kind, mode = DIRTYPE if name.endswith("/") else REGTYPE, 0o4755 if name.endswith("*") else 0o755
@@ -66,7 +66,7 @@ def _stack_layers(*layers: bytes) -> bool:
 
 
 def compare(data: bytes) -> bool:
-    """The first byte chooses the kind.  Then come the files that both have, the old ones, and the new."""
+    """Run one input. The first byte selects the format, followed by the common, old, and new files."""
     kind, (shared, old, new, *_) = sum(data[:1]) % 6, [*data[1:_MAX_BYTES].split(_OTHER), b"", b""]
     with patch.object(sandboxed_reader, "run_sandboxed", lambda work, **_: work()):
         if kind < 3:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A whole coordinator on SQLite, without sockets.  Each input finds the same database, at the same time."""
+"""Fuzzes the RPCs and HTTP routes of a complete coordinator, which runs on SQLite without sockets.
+
+Every input starts with the same database contents and the same time.
+"""
 
 import asyncio
 import atexit
@@ -73,7 +76,7 @@ _PAGE: Final = key("bob/phone").application or ""
 
 
 class _PromptWriter(Writer):
-    """Works in its caller's thread, so that nothing happens between two inputs."""
+    """A log writer that works in the caller's thread, so that nothing happens between two inputs."""
 
     def run(self, work: Callable[[Batch], _Result]) -> Future[_Result]:
         result = super().run(work)
@@ -82,7 +85,7 @@ class _PromptWriter(Writer):
 
 
 class _Site:
-    """erin is invited, and so is a phone of dan's."""
+    """The coordinator under test, with open invitations for erin and for a passkey of dan's."""
 
     def __init__(self, file: Path) -> None:
         self._storage = Storage(str(file), "acme", create=True)
@@ -96,8 +99,8 @@ class _Site:
                 put(transaction, invited.key.id, invited)
         self._database, self._first = sqlite3.connect(file), sqlite3.connect(":memory:")
         self._database.backup(self._first)
-        for each in (self._storage, self._database, self._first):
-            atexit.register(each.close)
+        for resource in (self._storage, self._database, self._first):
+            atexit.register(resource.close)
         self._start()
 
     def _start(self) -> None:
@@ -113,7 +116,7 @@ class _Site:
         self._stored = self._database.serialize()
 
     def end_input(self, *, may_change: bool) -> None:
-        """What was refused has changed nothing, and what was taken does not stop the coordinator's round."""
+        """Check that rejected input changed nothing, and that accepted input does not break maintenance."""
         if self._database.serialize() != self._stored:
             try:
                 check_honest(may_change, "it was refused, and has changed the database")
@@ -128,14 +131,14 @@ class _Site:
 
 @cache
 def _site_of(process: int) -> _Site:
-    """No connection to SQLite may cross a fork."""
+    """Return a separate coordinator for each process, because SQLite connections must not cross a fork."""
     _DIRECTORY.mkdir(exist_ok=True)  # a copy of this process that failed has removed it
     return _Site(_DIRECTORY / str(process))
 
 
 @contextmanager
 def _without_defects() -> Iterator[None]:
-    """Handlers log what they did not foresee, and go on."""
+    """Fail if the block logs an unexpected exception, which the handlers would otherwise hide."""
     logged = list[logging.LogRecord]()
     with patch.object(logging.Logger, "handle", lambda _, record: logged.append(record)):
         yield
@@ -147,12 +150,15 @@ _METHODS: Final = {
     method.name: method for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
 }
 _KEYS: Final = {"alice": "alice/witness", "erin": "erin/invitation", "mallory": "mallory"}
-_HEADERS: Final = {name: str(AuthToken.make("acme", secret(each), at=_NOW)) for name, each in _KEYS.items()}
+_HEADERS: Final = {name: str(AuthToken.make("acme", secret(label), at=_NOW)) for name, label in _KEYS.items()}
 _JOB_TOKEN: Final = FakeOidcIssuer().mint("any", "3.0", _NOW).decode()
 
 
 def _write_call(method: str, draft: bytes) -> bytes:
-    """As in ``thief``, with the message last; ``<b0>`` is line 0 in base64, and ``<s0>`` its signatures."""
+    """Build an RPC request from the last line of a draft (see ``attacker``).
+
+    The placeholder ``<b0>`` stands for line 0 in base64, and ``<s0>`` for the signatures in line 0.
+    """
     lines = list[bytes]()
 
     def fill(mark: re.Match[bytes]) -> bytes:
@@ -201,7 +207,11 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
 
 
 def read_call(data: bytes) -> bool:
-    """The first byte chooses the call.  A line has a caller's name or header; then protobuf, or a draft."""
+    """Make one RPC, whose method is selected by the first byte.
+
+    The rest of the first line is the caller's name or authentication header. A protobuf message or a draft
+    follows.
+    """
     site, method = _site_of(os.getpid()), [*_METHODS][sum(data[:1]) % len(_METHODS)]
     line, _, message = data[1:].partition(b"\n")
     who, code = line.decode("latin-1"), ""
@@ -285,9 +295,9 @@ async def _fetch(site: _Site, scope: dict[str, Any], body: bytes) -> list[Any]:
 
 
 def read_route(data: bytes) -> bool:
-    """A line of method and address, a line for each header, an empty one, and the body.
+    """Make one HTTP request: a line with the method and URL, header lines, an empty line, and the body.
 
-    Like uvicorn, it hands on only an address in ASCII.
+    As in uvicorn, only ASCII URLs reach the application.
     """
     site, (head, _, body) = _site_of(os.getpid()), data.partition(b"\n\n")
     first, *lines = head.split(b"\n")
@@ -329,7 +339,9 @@ def routes() -> Iterator[bytes]:
         (b"decisions", approval("bob/phone", _OPEN, _NOW, ROLES)),
         (
             b"enrollments",
-            join_envelopes(sign_payload(joins, secret(f"dan/{each}")) for each in ("phone", "invitation")),
+            join_envelopes(
+                sign_payload(joins, secret(f"dan/{key_name}")) for key_name in ("phone", "invitation")
+            ),
         ),
     ):
         body = canonical_json({"envelope": envelope.to_json(), "attachments": []})

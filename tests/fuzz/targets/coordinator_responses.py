@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real agent, without sockets, and a coordinator that answers what it likes."""
+"""Fuzzes a real agent with arbitrary responses from a malicious coordinator, without using sockets."""
 
 import atexit
 import re
@@ -74,7 +74,10 @@ _MARKS: Final = {
 
 
 def _write_answer(method: str, draft: bytes) -> bytes:
-    """As in ``thief``, with protobuf's JSON last; ``<0>`` is line 0 in base64, and so are ``_MARKS``."""
+    """Build an RPC response from the last line of a draft (see ``attacker``), which is protobuf JSON.
+
+    The placeholder ``<0>`` stands for line 0 in base64. The names in ``_MARKS`` are placeholders too.
+    """
     marks, last = {**_MARKS}, b""
     for number, line in enumerate(Attacker(CompromiseLevel.NOTHING).seal(draft)[:4]):
         filled = re.sub(rb"<(\w+)>", lambda mark: b64encode(marks.get(mark[1], b"")), line, count=50)
@@ -115,7 +118,7 @@ def _read_log(agent: Agent) -> None:
         check_honest(_FORK.state.checkpoint.text.encode() in proof.smaller + proof.larger, proof)
     head = agent.state.checkpoint.text.encode()
     signed = (b"now", b"end", b"new") if before else (b"now", b"end", b"new", b"fork")
-    check_honest(any(_MARKS[each].startswith(head) for each in signed), head)
+    check_honest(any(_MARKS[mark].startswith(head) for mark in signed), head)
 
 
 def _fetch(agent: Agent) -> None:
@@ -125,7 +128,7 @@ def _fetch(agent: Agent) -> None:
     check_shown(*(delivery.add_on for delivery in published.undelivered))
     with TemporaryDirectory() as directory:
         written = write_sidecars(directory, "widget-1.0", published.beside)
-        inside = [file for each in written for file in Path(each).rglob("*") if file.is_file()]
+        inside = [file for directory in written for file in Path(directory).rglob("*") if file.is_file()]
     check_honest(len(inside) == len(published.beside), published.beside)
 
 
@@ -146,11 +149,11 @@ def _review_pending(agent: Agent) -> None:
 
 
 def _found(agent: Agent) -> None:
-    """As alice's ``join`` does.  The coordinator makes up every key but hers."""
+    """Check a first policy as alice's ``join`` does. The coordinator can invent every key except hers."""
     own = enrollment("alice").keys
-    for each in agent.transport.get_pending().proposals[:1]:
-        check_valid_successor(each, None, MemoryStore())
-        proposal = merge_proposals(None, each, None)
+    for pending in agent.transport.get_pending().proposals[:1]:
+        check_valid_successor(pending, None, MemoryStore())
+        proposal = merge_proposals(None, pending, None)
         awaited_signers(proposal, None)
         root = check_first_policy(proposal, "acme", "alice", own, at=START)
         describe_policy(root, proposal.policy)
@@ -179,14 +182,17 @@ _READERS: Final = (_read_log, _read_log, _fetch, _review_pending, _get_attachmen
 
 
 def read_answers(data: bytes) -> None:
-    """The first byte chooses what the agent does; at 0 it has no log yet.  The last answer repeats."""
+    """Run the agent operation that the first byte selects. For operation 0, the agent has no log yet.
+
+    The rest of the input contains the coordinator's responses, of which the last is repeated.
+    """
     chosen, left = sum(data[:1]) % len(_READERS), data[1:].split(_NEXT)
 
     def call(method: str, _: bytes, **__: float) -> bytes:
         answer = left.pop(0) if len(left) > 1 else left[0]
         return _write_answer(method, answer) if answer.startswith(b"{") else answer
 
-    channels: Any = SimpleNamespace(call=call, allowance=CoordinatorTimeBudget(), close=tuple)
+    channels: Any = SimpleNamespace(call=call, time_budget=CoordinatorTimeBudget(), close=tuple)
     with _open_agent(GrpcTransport(channels), _REPLICA if chosen else b"") as agent:
         _READERS[chosen](agent)
 
@@ -239,7 +245,7 @@ def answers() -> Iterator[bytes]:
         (6, ("GetProposals", founds + b'\n{"proposals":["<2>"]}')),
     ):
         yield b"%c%b" % (chosen, _NEXT.join(draft for _, draft in said))
-        yield b"%c%b" % (chosen, _NEXT.join(_write_answer(*each) for each in said))
+        yield b"%c%b" % (chosen, _NEXT.join(_write_answer(*response) for response in said))
 
 
 TARGETS: Final = {"answers": Target(refusing(read_answers), answers)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``compare --diff`` shows of a file that has changed."""
+"""Fuzzes the diff that ``compare --diff`` shows for a changed file."""
 
 import io
 import math
@@ -27,8 +27,8 @@ _MAX_BYTES: Final = 4000
 
 
 def _split(text: bytes) -> list[tuple[str, int]]:
-    """Of a line that is too long, only beginning and length are shown."""
-    lines = (each.decode(errors="surrogateescape") for each in io.BytesIO(text))
+    """Split text into lines as a diff shows them. An overlong line keeps only its start and its length."""
+    lines = (line.decode(errors="surrogateescape") for line in io.BytesIO(text))
     return [(line[:120], len(line)) if len(line) > MAX_LINE_CHARS else (line, 0) for line in lines]
 
 
@@ -45,7 +45,7 @@ def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[
 
 
 def show_difference(data: bytes) -> None:
-    """A line with the file's name, then both texts.  If the first byte is odd, it is drawn as a page."""
+    """Diff a file, given as a line with its name and both versions. An odd first byte selects HTML output."""
     first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
@@ -61,7 +61,7 @@ def show_difference(data: bytes) -> None:
 
 
 def differences() -> list[bytes]:
-    old = b"".join(b"line %d\n" % each for each in range(12))
+    old = b"".join(b"line %d\n" % number for number in range(12))
     odd = f"\tw\u0456dget\u202e\x1b[2J {MARKUP}\r\n".encode()
     changes = old.replace(b"line 1\n", odd) + b"node setup.js", b"a" * MAX_LINE_CHARS + b"\n"
     return [b"%blib/setup.js\n%b%b%b" % (form, old, _NEXT, new) for form in (b"0", b"1") for new in changes]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The small readers below the kernel.  The Go verifier reads the same inputs, but for ``keys``."""
+"""Fuzzes the small parsers that the kernel uses. The Go verifier shares these inputs, except for ``keys``."""
 
 import json
 import re
@@ -33,7 +33,7 @@ _NOTE: Final[bytes] = json.loads(
 
 
 def read_trust_file(data: bytes) -> None:
-    """And strict JSON, which must mean what Python's own reader takes it for."""
+    """Parse a trust file, and check that the strict JSON parser agrees with Python's ``json`` module."""
     value = read_json(data)
     check_honest(value == json.loads(data) == read_json(canonical_json(value)), value)
     trust = read_trust(data)
@@ -47,7 +47,7 @@ def trust_files() -> list[bytes]:
 
 
 def read_checkpoint(data: bytes) -> None:
-    """If the first byte is odd, the log's key signs the text, whatever it is."""
+    """Parse a checkpoint. If the first byte is odd, the text is first signed with the log key."""
     note, is_stolen = data[1:], sum(data[:1]) % 2
     if is_stolen:
         text, _, lines = note.partition(b"\n\n")
@@ -66,7 +66,7 @@ def checkpoints() -> list[bytes]:
 
 @cache
 def signatures() -> list[bytes]:
-    """A key of each scheme as a policy lists it, a line's end, and its signature of ``message``."""
+    """Yield a seed for each scheme: a key in policy format, a newline, and its signature of ``message``."""
     lines = (SEEDS / "signatures.txt").read_bytes().splitlines()
     return [listed + b"\n" + b64decode(signature) for listed, signature in map(bytes.split, lines)]
 
@@ -89,7 +89,7 @@ def read_signature(data: bytes) -> None:
 
 
 def read_public_key(data: bytes) -> None:
-    """In PEM, or as an ssh-agent sends it.  Each key has one spelling."""
+    """Parse a public key in PEM or ssh-agent format, and check that each key has only one encoding."""
     if data.startswith(b"-"):
         check_honest(PublicKey.from_pem(data).to_pem().decode().split() == data.decode().split(), data)
     else:
@@ -97,7 +97,7 @@ def read_public_key(data: bytes) -> None:
 
 
 def public_keys() -> list[bytes]:
-    keys = [secret(f"alice{each}").public for each in ("", "/p256", "/stick", "/p256-stick")]
+    keys = [secret(f"alice{suffix}").public for suffix in ("", "/p256", "/stick", "/p256-stick")]
     return [*(key.ssh_blob for key in keys), *(key.to_pem() for key in keys[:2])]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where others say that things are: a directory of downloads, and the addresses in a request."""
+"""Fuzzes the handling of untrusted locations: files in a download directory, and URLs in a request."""
 
 import os
 import socket
@@ -34,7 +34,7 @@ _REQUEST: Final = write_payload(request("rita", FIRST.policy, START))
 
 
 def _search_directory(data: bytes) -> None:
-    """A name, and on the next line the request, of a bundle beside the honest one."""
+    """Search a directory with an honest bundle and a second one, whose name and request are in the input."""
     line, _, payload = data.partition(b"\n")
     name = os.fsdecode(line[:200].replace(b"/", b"").replace(b"\0", b""))
     inputs = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
@@ -48,7 +48,7 @@ def _search_directory(data: bytes) -> None:
 
 
 def _download(data: bytes) -> None:
-    """An address, and the answers of servers that are all inside the signer's network."""
+    """Download from the input's URL, with responses from servers that are all in the signer's network."""
     address, _, answers = data.partition(NEXT)
     with TemporaryDirectory() as directory, listening(answers) as calls:
         connect = HttpClient.open_socket
@@ -78,7 +78,7 @@ def _read_reference(data: bytes) -> None:
 
 
 def read_place(data: bytes) -> None:
-    """The first byte chooses the reader."""
+    """Run one input, whose first byte selects the directory search or the download."""
     (_search_directory, _download, _read_reference)[sum(data[:1]) % 3](data[1:])
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Answers by HTTP for targets whose oracles look at what was asked, too."""
+"""Simulated HTTP responses for fuzz targets whose oracles also examine the requests that were sent."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -16,7 +16,7 @@ NEXT: Final = _NEXT
 
 
 class RecordedRequest(Frozen, kw_only=False):
-    """What a server was asked."""
+    """An HTTP request that the code under test sent."""
 
     method: str
     address: HttpUrl
@@ -39,7 +39,7 @@ def listening(answers: bytes) -> Iterator[list[RecordedRequest]]:
 
 
 def ok(said: object, kind: str = "") -> bytes:
-    """Return an answer with a text, or with JSON."""
+    """Return a successful HTTP response whose body is text or JSON."""
     body = said if isinstance(said, str) else json.dumps(said, separators=(",", ":"))
     header = f"Content-Type: {kind}\r\n" if kind else ""
     return f"HTTP/1.1 200\r\n{header}\r\n{body}".encode()

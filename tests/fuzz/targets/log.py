@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What coordinators, agents and auditors read: a log, statements that ask to enter it, and policies."""
+"""Fuzzes the parsing of logs, submitted statements, and policies by coordinators, agents, and auditors."""
 
 import re
 from collections.abc import Iterator
@@ -53,7 +53,7 @@ _OPEN: Final[Request] = _ORG.ask(version="2.0")
 
 
 def _check_still_readable(state: LogState, store: MemoryStore) -> None:
-    """What a log has taken must stop nobody who reads it afterwards."""
+    """Check that the entries that a log has accepted do not break the code that reads the log later."""
     opening = (stored.entry for stored in store.entries if stored.entry.type is EntryType.STATEMENT)
     try:
         next_timer_at(state)
@@ -70,7 +70,7 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
 
 @cache
 def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
-    """Return the org's log as a draft, and what its people have signed."""
+    """Return the organization's log as a draft, and the signatures that its members have made."""
     lines, marks = list[bytes](), dict[bytes, bytes]()
     labels = {key(member).id: member.encode() for member in _MEMBERS}
 
@@ -94,7 +94,7 @@ def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
 
 
 def read_log(data: bytes) -> None:
-    """A draft, as in ``thief``; its lines that begin with ``!`` are the entries."""
+    """Read a log from a draft (see ``attacker``), in which lines that start with ``!`` are the entries."""
     theft, store, at = CompromiseLevel(2 + sum(data[:1]) % 2), MemoryStore(), START + 30 * DAY
     lines = Attacker(theft, _draft_log()[1]).seal(data[1:])
     entries = [read_entry(line[1:]) for line in lines if line.startswith(b"!")]
@@ -109,7 +109,7 @@ def read_log(data: bytes) -> None:
 
 
 def _submit(envelope: Envelope, by: str) -> None:
-    """One signer speaks only for themselves, and approves nothing alone."""
+    """Submit a statement, and check that its signer cannot act for others or approve a request alone."""
     store = copy(_ORG.store)
     store.entries, store._by_label = [*store.entries], copy(store._by_label)
     store._by_label.update({label: [*found] for label, found in store._by_label.items()})
@@ -123,7 +123,7 @@ def _submit(envelope: Envelope, by: str) -> None:
 
 
 def read_statement(data: bytes) -> None:
-    """The first byte chooses a member, who signs the rest."""
+    """Submit one statement. The first byte selects the member who signs the rest of the input."""
     by = _MEMBERS[sum(data[:1]) % len(_MEMBERS)]
     _submit(sign_payload(data[1:], secret(by)), by)
 
@@ -147,12 +147,16 @@ _ENROLLS: Final = write_payload(replace(enrollment("bob/phone"), agent_key=None)
 
 
 def _signed_by(payload: bytes, labels: str) -> bytes:
-    envelope = join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
+    envelope = join_envelopes(sign_payload(payload, secret(label)) for label in labels.split())
     return canonical_json({"envelope": envelope.to_json(), "attachments": []})
 
 
 def read_passkeys_answer(data: bytes) -> None:
-    """The first byte chooses a decision or an enrollment; and the page's body, or what the passkey signs."""
+    """Process a passkey's response.
+
+    The first byte selects a decision or an enrollment, and whether the rest of the input is the body that the
+    page sends or the data that the passkey signs.
+    """
     is_signed, enrolls = divmod(sum(data[:1]) % 4, 2)
     body = (
         _signed_by(data[1:], "bob/phone bob/phone/invitation" if enrolls else "bob/phone")
@@ -180,13 +184,13 @@ def passkeys_answers() -> Iterator[bytes]:
 
 
 def read_policy_text(data: bytes) -> None:
-    """A ``policy.toml`` up to its first proposal, or a proposed policy; each up to its words on a screen."""
+    """Turn a ``policy.toml`` into a first proposal, or parse a proposed policy, and render the result."""
     root, policy = _ORG.state.root, _ORG.state.policy
     if data.startswith(b"{"):
         proposed = read_policy(data)
     else:
         text = data.decode(errors="replace")
-        joined = [enrollment(each) for each in read_initial_signers(text)[1]]
+        joined = [enrollment(initial_signer) for initial_signer in read_initial_signers(text)[1]]
         first = draft_first_policy(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
         root, proposed = first.root or root, first.policy
         config = policy_config_of(root, proposed)
@@ -214,16 +218,21 @@ _COPIES: Final = write_statement(_RELEASED, _SHIPPED, secret("release-key"))
 
 
 def read_copies(data: bytes) -> None:
-    """If the first byte is odd, the release key signs the rest; even so it cannot drop an approved file."""
+    """Check a list of platform-signed files, which must not be able to omit an approved file.
+
+    If the first byte is odd, the rest of the input is signed with the release key.
+    """
     is_stolen, file = sum(data[:1]) % 2, data[1:]
     if is_stolen:
         file = canonical_json(sign_payload(file, secret("release-key")).to_json())
     _, shipped = open_statement(file, _release())
-    check_honest(ARTIFACT in {each.name for each in shipped} and (is_stolen or shipped == _SHIPPED), shipped)
+    check_honest(
+        ARTIFACT in {artifact.name for artifact in shipped} and (is_stolen or shipped == _SHIPPED), shipped
+    )
 
 
 TARGETS: Final = {
-    "log": Target(refusing(read_log), lambda: [each + _draft_log()[0] for each in (b"0", b"1")]),
+    "log": Target(refusing(read_log), lambda: [prefix + _draft_log()[0] for prefix in (b"0", b"1")]),
     "statements": Target(refusing(read_statement), statements),
     "passkeys": Target(refusing(read_passkeys_answer), passkeys_answers),
     "policy": Target(refusing(read_policy_text), policies),

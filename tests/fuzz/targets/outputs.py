@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the child processes that inspect a release report to the agent."""
+"""Fuzzes the agent's parsing of reports from the subprocesses that inspect a release."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -23,7 +23,7 @@ _FINDINGS: Final = warning("a", "b", "cd"), claim("tests", "passed")
 
 
 def _describe(_: str, question: bytes, **__: object) -> bytes:
-    """As the child does, with a registry that has every image."""
+    """Answer as the subprocess would if the registry contained every image."""
 
     def find(_: object, digest: str) -> Image:
         part = Descriptor(media_type=MANIFEST, digest=digest, size=2)
@@ -69,7 +69,7 @@ def _read_claims(answer: bytes) -> bool:
 
 
 def read_output(data: bytes) -> bool:
-    """The first byte chooses whose it is."""
+    """Parse one report. The first byte selects the subprocess that sent it."""
     readers = _read_descriptions, _read_inspection, _read_claims
     try:
         return readers[sum(data[:1]) % len(readers)](data[1:])

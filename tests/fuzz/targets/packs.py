@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An audit pack, as ``audit check`` gets it."""
+"""Fuzzes ``audit check`` with modified audit packs."""
 
 import re
 from argparse import ArgumentParser
@@ -32,18 +32,18 @@ def _honest_pack() -> dict[str, bytes]:
 
 
 def check_pack(data: bytes) -> None:
-    """A line names a file, which gets the rest as its content in an honest pack."""
+    """Check an honest pack in which the file named by the first line contains the rest of the input."""
     name, _, content = data.partition(b"\n")
     require(_NAME.fullmatch(name) is not None, "usage.file")
     changed = name.decode(errors="surrogateescape")
-    others = {each: old for each, old in _honest_pack().items() if not _is_in_the_way(each, changed)}
+    others = {path: old for path, old in _honest_pack().items() if not _is_in_the_way(path, changed)}
     files, parser = others | {changed: content}, ArgumentParser()
     check_command.add_arguments(parser)
     parser.set_defaults(json=False)
     with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:
-        for each, written in files.items():
-            Path("pack", each).parent.mkdir(parents=True, exist_ok=True)
-            Path("pack", each).write_bytes(written)
+        for relative_path, written in files.items():
+            Path("pack", relative_path).parent.mkdir(parents=True, exist_ok=True)
+            Path("pack", relative_path).write_bytes(written)
         Path("trust").write_bytes(write_file(_ORG.trust))
         check_command.run(parser.parse_args(["pack", "--trust", "trust"], check_command.Options()))
     check_shown(*screen.getvalue().split("\n"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a proxy, an ssh-agent, a job's runner and the server of the approval page answer."""
+"""Fuzzes responses from an HTTP proxy, an ssh-agent, a CI runner, and the server of the approval page."""
 
 import os
 from collections.abc import Iterator
@@ -35,7 +35,7 @@ def _tunnel(answer: bytes) -> bool:
 
 
 def _ask_agent(answer: bytes) -> bool:
-    """It gives the same answer to both questions."""
+    """Use an ssh-agent that sends the same response to both requests."""
     with patch.object(ssh_agent, "_call", lambda *_: (sum(answer[:1]), answer[1:])):
         if not ssh_agent.list_agent_keys():
             check_honest(ssh_agent.SshAgentKey(public=_KEY.public).sign(b"a") == _KEY.sign(b"a"), answer)
@@ -48,14 +48,14 @@ def _fetch_token(answer: bytes) -> bool:
 
 
 def _compare_page(said: bytes) -> bool:
-    """Only the coordinator's address differs between honest pages."""
+    """Compare a served approval page. Genuine pages differ only in the coordinator's URL."""
     is_ours = is_our_page(_PAGE.replace(_ORIGIN.encode(), said))
     check_honest(not (is_ours and {*said} & {*b"<>\"'; "}), said)
     return is_ours
 
 
 def read_answer(data: bytes) -> bool:
-    """The first byte chooses who answers."""
+    """Parse one response. The first byte selects the peer that sent it."""
     try:
         return (_tunnel, _ask_agent, _fetch_token, _compare_page)[sum(data[:1]) % 4](data[1:])
     except (HttpRequestError, UserFacingError) as error:

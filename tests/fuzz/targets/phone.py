@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fuzzes the approval page's script in Node.js with responses from a malicious coordinator.
 
-An input is a draft as ``thief`` seals it.  Line 3 is the request of pia's link, and the last line the answer,
-in which ``<b3>`` is line 3 in base64.
+An input is a draft (see ``attacker``). Line 3 is the request that pia's link refers to. The last line is the
+response, in which ``<b3>`` stands for line 3 in base64.
 """
 
 import atexit

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The way to the files beside an image and to its layers, and the lists that the coordinator writes back."""
+"""Fuzzes the registry client as it fetches image attachments and layers, and updates attachment lists."""
 
 import json
 import re
@@ -50,10 +50,10 @@ _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
 
 
 def read_answers(data: bytes) -> None:
-    """The first byte chooses who calls.  ``<d1>`` is the digest of the body of the next answer."""
+    """Run the operation that the first byte selects. ``<d1>`` is the digest of the next response's body."""
     answers, digests = list[bytes](), [_IMAGE.encode()] * 10
-    for each in reversed(data[1:].split(NEXT)[:20]):
-        answers.insert(0, re.sub(rb"<d(\d)>", lambda mark: digests[-int(mark[1])], each))
+    for response in reversed(data[1:].split(NEXT)[:20]):
+        answers.insert(0, re.sub(rb"<d(\d)>", lambda mark: digests[-int(mark[1])], response))
         digests.append(digest_of(answers[0].partition(b"\r\n\r\n")[2]).encode())
     with listening(said := NEXT.join(answers)) as calls:
         try:
@@ -83,7 +83,7 @@ def answers() -> Iterator[bytes]:
         "subject": {"digest": _IMAGE, "mediaType": MANIFEST, "size": 2},
     }
     pushed = [listed, ok({"annotations": {}} | written, MANIFEST), ok("a")]
-    for call, each in (
+    for call, responses in (
         (0, [listed, *attached]),
         (0, [missing, listed, *attached]),
         (1, [ok(image, MANIFEST), ok({"os": "linux"}), ok("layer")]),
@@ -92,7 +92,7 @@ def answers() -> Iterator[bytes]:
         (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), made, empty]),
         (4, [ok({"layers": [ours, theirs]}, MANIFEST), there, made, missing, missing]),
     ):
-        yield bytes([call]) + NEXT.join(each)
+        yield bytes([call]) + NEXT.join(responses)
 
 
 TARGETS: Final = {"registries": Target(refusing(read_answers), answers)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What other people's servers answer: by HTTP, registries, timestamp authorities, and forges' issuers."""
+"""Fuzzes responses from HTTP servers, container registries, timestamp authorities, and OIDC issuers."""
 
 import json
 import re
@@ -34,7 +34,7 @@ _OK: Final = b"HTTP/1.1 200 OK\r\n"
 
 @contextmanager
 def answering(data: bytes) -> Iterator[None]:
-    """The machine's edge: each connection, to wherever, gets the next answer, and has no TLS."""
+    """Replace the network, so that each connection receives the next response from the input, without TLS."""
     answers = iter(data.split(_NEXT))
 
     @contextmanager
@@ -85,7 +85,7 @@ _CALLS: Final[tuple[Callable[[], object], ...]] = (
 
 
 def read_answers(data: bytes) -> None:
-    """The first byte chooses who calls."""
+    """Run the HTTP client that the first byte selects against the responses in the rest of the input."""
     with answering(data[1:]):
         _CALLS[sum(data[:1]) % len(_CALLS)]()
 
@@ -95,7 +95,7 @@ def answers() -> Iterator[bytes]:
     login = b'HTTP/1.1 401 No\r\nWWW-Authenticate: Bearer realm="https://a.example/t",service="a"\r\n\r\n'
     index, empty = b"Content-Type: %b\r\n" % INDEX.encode(), b'\r\n{"manifests":[{}]}'
     key = b'{"kty":"RSA","kid":"a","e":"AQAB","n":"%b"}' % encode(b"\xff" * 256)
-    for call, each in (
+    for call, responses in (
         (0, [moved, _OK + b"Content-Length: 4\r\n\r\nblob"]),
         (0, [_OK + b"Transfer-Encoding: chunked\r\n\r\n4\r\nblob\r\n0\r\n\r\n"]),
         (1, [login, _OK + b'\r\n{"token":"a"}', moved, _OK + b"\r\nblob"]),
@@ -110,11 +110,14 @@ def answers() -> Iterator[bytes]:
         ),
         (4, [_OK + b'\r\n{"jwks_uri":"https://issuer.example/keys"}', _OK + b'\r\n{"keys":[%b]}' % key]),
     ):
-        yield bytes([call]) + _NEXT.join(each)
+        yield bytes([call]) + _NEXT.join(responses)
 
 
 def read_image(data: bytes) -> None:
-    """A line for each document, the last under the tag. ``<d0>`` is line 0's digest, ``<s0>`` its size."""
+    """Read an image from a registry that serves one document for each line. The tag names the last line.
+
+    The placeholder ``<d0>`` stands for the digest of line 0, and ``<s0>`` for its size.
+    """
     digests, sizes, documents = list[bytes](), list[bytes](), dict[str, bytes]()
     for line in data.split(b"\n")[:10]:
         line = re.sub(rb"<d(\d)>", lambda mark: b"".join(digests[int(mark[1]) :][:1]), line)
@@ -162,7 +165,7 @@ def _authority() -> x509.Certificate:
 
 
 def read_timestamp(data: bytes) -> None:
-    """All is read before the signature is checked, so nothing needs to be signed again."""
+    """Parse a timestamp. Parsing precedes the signature check, so mutated inputs need no new signature."""
     found = open_timestamp_response(data, b"message", _authority())
     check_honest(found.latest == START, found)
 
@@ -181,7 +184,10 @@ def _sign(message: bytes) -> bytes:
 
 
 def read_job_token(data: bytes) -> None:
-    """Header and claims on two lines.  The first byte chooses the forge, and whether it signs anything."""
+    """Verify a CI job token, whose header and claims are two lines of the input.
+
+    The first byte selects the CI provider, and whether the provider signs arbitrary content.
+    """
     signs_anything, forge = divmod(sum(data[:1]) % 4, 2)
     issuer, (header, _, claims) = _ISSUERS[forge], data[1:].partition(b"\n")
     signed = encode(header) + b"." + encode(claims)
@@ -196,7 +202,7 @@ def read_job_token(data: bytes) -> None:
 
 
 def job_tokens() -> list[bytes]:
-    return [bytes([each]) + _HEADER + b"\n" + _claims(_ISSUERS[each % 2]) for each in range(4)]
+    return [bytes([selector]) + _HEADER + b"\n" + _claims(_ISSUERS[selector % 2]) for selector in range(4)]
 
 
 TARGETS: Final = {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What mail servers, webhooks, key services and the release key's machine answer."""
+"""Fuzzes responses from email servers, webhooks, key management services, and the release key's server."""
 
 import socket
 from collections.abc import Iterator
@@ -48,7 +48,7 @@ def _post(answer: bytes) -> None:
 
 
 def _sign(line: bytes) -> None:
-    """A library reads the service's answer, in a process that writes this line."""
+    """Sign with a KMS key, where this line is the output of the subprocess that talks to the service."""
     with TemporaryDirectory() as directory, patch.object(KmsKey, "_request_signature", lambda *_: line):
         Path(directory, "key").write_bytes(secret("log").public.to_pem())
         check_honest(KmsKey(f"hv:log/1#{directory}/key").sign(_PROBE) == _SIGNATURE, line)
@@ -60,7 +60,7 @@ def _ask_machine(said: bytes) -> None:
 
 
 def read_answer(data: bytes) -> bool:
-    """The first byte chooses who answers."""
+    """Parse one response. The first byte selects the service that sent it."""
     try:
         (_send_mail, _post, _sign, _ask_machine)[sum(data[:1]) % 4](data[1:])
     except (DeliveryError, UserFacingError) as error:

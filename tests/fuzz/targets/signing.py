@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tar that ``release-key sign --script`` gets, without its confined process."""
+"""Fuzzes the unpacking of the archive that ``release-key sign --script`` receives, without the sandbox."""
 
 import io
 from contextlib import suppress
@@ -20,11 +20,11 @@ from tests.harness.in_memory_org import POLICY
 from tests.inspect.archives import entry, tar
 
 _FILES: Final = {"a.tgz": b"a", "b/c.deb": b"c"}
-_APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*each) for each in _FILES.items()))
+_APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*file) for file in _FILES.items()))
 
 
 def _unpack(archive: bytes) -> tuple[bytes, int]:
-    """Return what the process writes, and its exit code.  Any exception only ends it."""
+    """Return the unpacker's output and exit code. An exception would only terminate its process."""
     system, code = Mock(stdin=Mock(buffer=io.BytesIO(archive)), stdout=Mock(buffer=io.BytesIO())), 1
     with patch.multiple(unpacker, sys=system, signal=Mock(), resource=Mock()), suppress(Exception):
         unpacker.main()
@@ -33,7 +33,7 @@ def _unpack(archive: bytes) -> tuple[bytes, int]:
 
 
 def take_files(data: bytes) -> bool:
-    """If the first byte is odd, the archive has taken the process over, which writes the rest."""
+    """Unpack an archive. If the first byte is odd, the rest is the output of a compromised unpacker."""
     told, code = (data[1:], 0) if sum(data[:1]) % 2 else _unpack(with_checksums(data[1:]))
     child: Any = SimpleNamespace(wait=lambda: code)
     incoming = ArchiveReader(child, io.BytesIO(told))

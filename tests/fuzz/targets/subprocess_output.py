@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What child processes say: git of a foreign repository, and readers that an artifact has taken over."""
+"""Fuzzes the output of Git in an untrusted repository, and of artifact readers that have been compromised."""
 
 import hashlib
 import re
@@ -59,7 +59,7 @@ def _read_findings(answer: bytes) -> bool:
 
 
 def read_answer(data: bytes) -> bool:
-    """The first byte chooses what was asked for."""
+    """Parse a subprocess's output. The first byte selects the operation."""
     return (_read_listing, _read_inventory, _read_contents, _read_findings)[sum(data[:1]) % 4](data[1:])
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator asks the holders of a key in shares, and what they answer."""
+"""Fuzzes the messages between a coordinator and the key share holders of a threshold key."""
 
 from collections.abc import Iterator
 from typing import Final

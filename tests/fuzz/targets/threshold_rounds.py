@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A keeper and the holders of a key in shares play their rounds in one thread, and one message is a lie."""
+"""Runs the threshold key protocols in one thread, with one message replaced by the fuzzer's input."""
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -45,7 +45,7 @@ from tests.release_key.threshold.harness import ThresholdHarness, agent_key, dea
 
 
 def _seal(message: bytes, to: bytes) -> bytes:
-    """As libsodium does, but with the same key each time."""
+    """Encrypt a sealed box as libsodium does, but with a fixed ephemeral key."""
     key = PrivateKey(bytes(32))
     nonce = blake2b(bytes(key.public_key) + to, digest_size=24).digest()
     return bytes(key.public_key) + Box(key, PublicKey(to)).encrypt(message, nonce).ciphertext
@@ -53,7 +53,7 @@ def _seal(message: bytes, to: bytes) -> bytes:
 
 @contextmanager
 def _without_chance(seed: int) -> Iterator[None]:
-    """So a message of the corpus fits into the rounds of every run.  Nobody waits."""
+    """Remove randomness and waiting, so that a message from the corpus is valid in every run."""
     with (
         patch("os.urandom", Random(seed).randbytes),
         patch("nacl.bindings.crypto_box_seal", _seal),
@@ -86,7 +86,7 @@ _LATER.change(notes=replace(SETTINGS, holders=replace(_HOLDERS, names=names("ali
 
 
 class _Rounds(ThresholdHarness):
-    """Each agent answers as soon as it is asked.  The lie takes the place of the message with its number."""
+    """One protocol run, in which agents respond immediately and one numbered message is replaced."""
 
     def __init__(self, directory: Path, number: int, lie: bytes) -> None:
         self.org, self.papers, self.handlers = _ORG, {_KEY.id: write_message(_MADE)}, {}
@@ -193,7 +193,7 @@ _PLAYS: Final = (_Rounds.make, _Rounds.sign_one, _Rounds.restore, _Rounds.hand_o
 
 
 def _play(play: Callable[[_Rounds], bool], number: int, lie: bytes) -> list[bytes]:
-    """Return all that was said, if it ends well."""
+    """Run the protocol, and return all of its messages if it succeeds."""
     with TemporaryDirectory() as directory, _without_chance(1):
         rounds = _Rounds(Path(directory), number, lie)
         try:
@@ -203,7 +203,7 @@ def _play(play: Callable[[_Rounds], bool], number: int, lie: bytes) -> list[byte
 
 
 def read_lie(data: bytes) -> bool:
-    """The first byte chooses the rounds, and the number of the message."""
+    """Run one input. The first byte selects the protocol and the number of the message to replace."""
     number, chosen = divmod(sum(data[:1]), len(_PLAYS))
     try:
         read_json(data[1:])  # or most of the time goes into rounds that end at the syntax
@@ -216,7 +216,7 @@ def truths() -> Iterator[bytes]:
     for chosen, play in enumerate(_PLAYS):
         said = _play(play, -1, b"")
         assert said, play
-        yield from (b"%c%b" % (number * len(_PLAYS) + chosen, each) for number, each in enumerate(said))
+        yield from (b"%c%b" % (number * len(_PLAYS) + chosen, message) for number, message in enumerate(said))
 
 
 TARGETS: Final = {"rounds": Target(read_lie, truths)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bundles and status files, from a thief who has no key, some, or all."""
+"""Fuzzes the verifier with bundles and status files from attackers who have stolen various sets of keys."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -33,7 +33,7 @@ def statuses_in(lines: list[bytes]) -> list[bytes]:
 
 
 def _says(proved: VerifiedRelease | VerifiedStatus, theft: CompromiseLevel) -> object:
-    """Return what such a thief must be unable to change."""
+    """Return the verified facts that an attacker at this compromise level must be unable to change."""
     if isinstance(proved, VerifiedStatus):
         witnessed = proved.policy.digest, proved.as_of, proved.commits, proved.heads
         return (proved, witnessed, proved.policy.digest)[theft]
@@ -48,7 +48,7 @@ def _honest(theft: CompromiseLevel) -> list[object]:
     for draft in honest_drafts().values():
         _, lines = seal(b"0" + draft)
         trust = trust_in(lines[0])
-        said += [_says(open_status(each, trust), theft) for each in statuses_in(lines)]
+        said += [_says(open_status(status, trust), theft) for status in statuses_in(lines)]
         with suppress(QuorumsealError):
             said.append(_says(verify(lines[-1], trust, QUESTION, status=None, at=AT), theft))
     return said
@@ -60,11 +60,11 @@ def _honest_root() -> bytes:
 
 
 def judge(data: bytes) -> str:
-    """Return the error's code, or nothing."""
+    """Sign and verify a draft, and return the error code, or an empty string if verification succeeds."""
     theft, lines = seal(data)
     trust, proved = trust_in(lines[0]), list[VerifiedRelease | VerifiedStatus]()
     try:
-        statuses = [open_status(each, trust) for each in statuses_in(lines)]
+        statuses = [open_status(status, trust) for status in statuses_in(lines)]
         proved += statuses
         status = merge_statuses(statuses) if statuses else None
         if status is not None:
@@ -76,8 +76,8 @@ def judge(data: bytes) -> str:
     else:
         code = ""
     if theft is not CompromiseLevel.EVERYTHING and lines[0] == _honest_root():
-        for each in proved:
-            check_honest(_says(each, theft) in _honest(theft), each)
+        for proved_item in proved:
+            check_honest(_says(proved_item, theft) in _honest(theft), proved_item)
     return code
 
 
@@ -86,7 +86,7 @@ def _seeds(*, with_status: bool) -> Iterator[bytes]:
         if (b"\n!" in draft) == with_status:
             yield from (b"%d%b" % (theft, draft) for theft in CompromiseLevel)
             _, lines = seal(b"0" + draft)  # and sealed, so that envelopes and proofs are changed, too
-            yield b"\n".join([b"0" + lines[0], *(b"!" + each for each in statuses_in(lines)), lines[-1]])
+            yield b"\n".join([b"0" + lines[0], *(b"!" + status for status in statuses_in(lines)), lines[-1]])
 
 
 TARGETS: Final = {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What passes between agents and coordinators, but for statements and entries."""
+"""Fuzzes the data that agents and coordinators exchange, other than statements and log entries."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -66,7 +66,7 @@ def read_transfer_file(data: bytes) -> None:
     with NamedTemporaryFile(buffering=0) as file:
         file.write(data)
         items = [*transfer_files.read_transfer_file(file.name)]
-    for proof in (each for each in items if isinstance(each, transfer_files.SplitViewProof)):
+    for proof in (item for item in items if isinstance(item, transfer_files.SplitViewProof)):
         smaller, larger = transfer_files.check_split_view_proof(proof, _ORIGIN, [secret("log").public])
         check_honest((smaller.root, larger.size, proof.frontier) == (_A, 2, (_B,)), proof)
 
@@ -85,7 +85,7 @@ def transfer_file_seeds() -> Iterator[bytes]:
 
 
 def read_message(data: bytes) -> None:
-    """A coordinator's error, an envelope in a call, and the findings that an approver attaches."""
+    """Parse the input as a coordinator's error, an envelope in an RPC, or an approver's attached findings."""
     said = read_error(data)
     check_honest(said.code == "coordinator.refused" or is_allowed_error_code(said.code), said)
     check_honest(not any(isinstance(fact, str) and " " in fact for fact in said.facts.values()), said)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Section 4 of the specification, about what really happened: people, laptops and instants, never bytes.
+"""A model of section 4 of the specification, in terms of people, laptops, and times instead of bytes.
 
-It imports only the standard library, so that no mistake of the kernel can be its own.  Each ``judge_``
-function fails with the promise that was broken, and otherwise names what was remarkable.
+The model imports only the standard library, so that it cannot inherit a bug from the kernel. Each ``judge_``
+function fails with the guarantee that was violated, or reports the notable situations that it saw.
 """
 
 

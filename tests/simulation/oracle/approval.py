@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether what people really said approves a request.  It seats them by trying every order."""
+"""Decides whether the signers' real decisions approve a request, by trying every assignment to roles."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -53,7 +53,7 @@ class ModelRequest:
 
 @dataclass(frozen=True)
 class ModelDecision:
-    """A decision that a key of this signer really signed, about this request and these bytes."""
+    """A decision that one of the signer's keys really signed for this request and these artifacts."""
 
     who: str
     by_passkey: bool
@@ -91,7 +91,7 @@ def is_approved(settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[
 
 
 def ends_it(settings: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> bool:
-    """A cancellation or a veto."""
+    """Return whether the decision ends the request, either as a cancellation or as a veto."""
     is_requester = said.who in (asked.who, asked.on_behalf_of)
     return not said.approves and (
         is_requester or bool(said.roles & settings.roles_of[said.who] & settings.veto)
@@ -99,7 +99,7 @@ def ends_it(settings: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> 
 
 
 def page_may_fill(settings: ModelPolicy, role: Role, own: Collection[tuple[str, str]]) -> bool:
-    """Whether passkeys count in a role, beside these signers and roles by their own keys."""
+    """Return whether passkeys count for a role, given the approvals in ``own`` that use signers' own keys."""
     laptops = len({who for who, _ in own if who in settings.persons})
     is_checked = not role.checks or any(name == role.name and who in settings.persons for who, name in own)
     return (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What witnesses and a verifier may make of one ceremony, and what they must."""
+"""Models which results witnesses and verifiers are allowed, or required, to reach for one request."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -35,7 +35,7 @@ Event: TypeAlias = ModelDecision | EventKind
 
 @dataclass(frozen=True)
 class ModelCosignature:
-    """An honest witness cosigned a log with this entry."""
+    """The fact that an honest witness cosigned a log that contains this entry."""
 
     event: Event
     dated: datetime
@@ -60,7 +60,7 @@ class GroundTruth:
 
 @dataclass(frozen=True)
 class ModelQuery:
-    """What the consumer asks."""
+    """The question that the consumer asks the verifier."""
 
     is_what_was_requested: bool
     allows_break_glass: bool
@@ -85,7 +85,7 @@ def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
         promise(EventKind.NEW_POLICY not in before, f"{name} cosigns no commit under a former policy")
         is_in_time = truth.asked.dated - SKEW <= commit.dated < truth.asked.expires
         promise(is_in_time, f"{name} cosigns only a commit that is dated while its request is open")
-        decisions = [each for each in before if isinstance(each, ModelDecision)]
+        decisions = [event for event in before if isinstance(event, ModelDecision)]
         promise(
             is_approved(truth.settings, truth.asked, decisions), f"{name} cosigns only what it saw approved"
         )
@@ -116,7 +116,7 @@ def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) ->
     stolen = len(truth.stolen.intersection(settings.witnesses))
     promise(honest + stolen >= settings.threshold, "enough witnesses saw the commit in time, or are stolen")
     seen = (cosignature.event for sightings in truth.sightings.values() for cosignature in sightings)
-    if any(isinstance(each, ModelDecision) and ends_it(settings, asked, each) for each in seen):
+    if any(isinstance(event, ModelDecision) and ends_it(settings, asked, event) for event in seen):
         yield "granted: a fork hides a veto" if honest else "granted: stolen witnesses hide a veto"
     if not honest and wish.at >= asked.expires:
         yield "granted: stolen witnesses complete an expired request"
@@ -146,7 +146,7 @@ def _suits(truth: GroundTruth, wish: ModelQuery) -> bool:
 
 
 def _laptops_and_page_suffice(truth: GroundTruth) -> bool:
-    """The row "one laptop and a changed approval page"."""
+    """Model the row "one laptop and a changed approval page" in the specification's table of attacks."""
     settings = truth.settings
     laptops = {(who, role) for who in truth.stolen for role in settings.roles_of[who]}
     roles = [role.name for role in settings.quorum if page_may_fill(settings, role, laptops)]

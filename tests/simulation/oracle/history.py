@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What happened in the life of a team, and what its consumers have in their hands."""
+"""Models the events in a team's history, and the files that its consumers have."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ LASTS: Final = timedelta(days=14)
 
 @dataclass(frozen=True, eq=False)
 class PolicyPeriod:
-    """The time of one policy.  Each member approves, witnesses and governs with one laptop."""
+    """The period in which one policy is active. Each member uses one laptop for all of their duties."""
 
     number: int
     root: int
@@ -29,7 +29,7 @@ class PolicyPeriod:
 
 @dataclass(frozen=True, eq=False)
 class ApprovedAction:
-    """A ceremony that the team really approved and witnessed."""
+    """A request that the team really approved and witnessed."""
 
     number: int
     era: PolicyPeriod
@@ -53,7 +53,7 @@ class ApprovedAction:
 
 @dataclass(frozen=True)
 class Forgery:
-    """A release that nobody wanted, signed and cosigned with all stolen laptops."""
+    """A release that the team never approved, which is signed and cosigned with all stolen laptops."""
 
     era: PolicyPeriod
     action: str
@@ -77,7 +77,7 @@ class Status:
 
     @property
     def tells(self) -> list[ApprovedAction]:
-        """Not even a forged one can hide what its policy has seen."""
+        """Return the actions that the file reveals. Even a forgery cannot hide what its policy has seen."""
         return [action for action in (*self.listed, *self.recent, *self.era.seen) if action is not None]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a consumer may be told after years, and what they must."""
+"""Models which results a verifier is allowed, or required, to give a consumer at any point in a history."""
 
 from collections.abc import Iterator, Sequence, Set
 from datetime import datetime, timedelta
@@ -59,7 +59,7 @@ def judge_release(
     *,
     is_accepted: bool,
 ) -> Iterator[str]:
-    """The statuses are those that opened; the acts are all that happened."""
+    """Check the verdict on a real release, given the valid status files and all actions that took place."""
     objections = [*_objections_of_trust(consumer, statuses, act.era), *_objections(consumer, statuses, act)]
     if is_accepted:
         promise(not objections, f"no release is accepted if {' and '.join(objections)}")
@@ -78,7 +78,7 @@ def judge_release(
 def judge_forgery(
     consumer: Consumer, statuses: Sequence[Status], forgery: Forgery, stolen: Set[str], *, is_accepted: bool
 ) -> Iterator[str]:
-    """The last two rows of "What an attacker can do"."""
+    """Check the verdict on a forgery against the last two rows of "What an attacker can do"."""
     era, status = forgery.era, _deciding(statuses)
     if not is_accepted:
         yield "a forgery is refused"
@@ -110,7 +110,7 @@ def judge_forgery(
 
 
 def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: PolicyPeriod) -> Iterator[str]:
-    """Why this consumer takes nothing of that era."""
+    """Yield the reasons why this consumer accepts no release from that policy period."""
     status, at = _deciding(statuses), consumer.at
     if consumer.has_oldest_policy and _newest(era, status).number < consumer.pinned.number:
         yield "the trust file knows a later policy"
@@ -120,7 +120,9 @@ def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: Po
         if era.root < consumer.pinned.root:
             yield "the trust file knows a later root"
         return
-    if any(each.era is status.era and each.listed != status.listed[: len(each.listed)] for each in statuses):
+    if any(
+        other.era is status.era and other.listed != status.listed[: len(other.listed)] for other in statuses
+    ):
         yield "two status files of one policy contradict each other"
     if consumer.requires_status:
         if at - status.signed_at > timedelta(days=7):
