@@ -131,13 +131,13 @@ def write_pack(
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
-    for ceremony_state in audit.committed(audit.ceremonies(index_keys.COMMITS)):
-        if ceremony_state.is_witnessed:
+    for ceremony in audit.committed(audit.ceremonies(index_keys.COMMITS)):
+        if ceremony.is_witnessed:
             # A version can have two bundles with the same file name. `verify` finds a bundle by that name, so
             # put each bundle in its own directory instead of renaming it.
-            bundle = write_file(make_bundle(ceremony_state, audit.store, audit.trees.prove))
-            parent = directory / "bundles" / str(ceremony_state.chain[-1].position)
-            _write(parent / bundle_name(ceremony_state), [bundle.decode()])
+            bundle = write_file(make_bundle(ceremony, audit.store, audit.trees.prove))
+            parent = directory / "bundles" / str(ceremony.chain[-1].position)
+            _write(parent / bundle_name(ceremony), [bundle.decode()])
     for reference in audit.store.references():
         if (
             reference.content is AttachmentKind.EVIDENCE

@@ -61,36 +61,34 @@ class JobResumer:
         with self._host.log() as (state, history):
             interrupted = find_interrupted(state, history, at=self._host.now())
         temporary_failure = None
-        for ceremony_state, is_resumable in interrupted:
-            if is_resumable and ceremony_state.ceremony.request_key == Key.of(self._key.public):
+        for ceremony, is_resumable in interrupted:
+            if is_resumable and ceremony.ceremony.request_key == Key.of(self._key.public):
                 try:
-                    self._resume(ceremony_state, state)
+                    self._resume(ceremony, state)
                 except QuorumsealError as error:
                     explained = explain_to_member(error)
                     if error.code.startswith(_FINAL_CODES):
-                        _log.warning(
-                            "The job for %s must run again: %s", ceremony_state.release, explained.reason
-                        )
+                        _log.warning("The job for %s must run again: %s", ceremony.release, explained.reason)
                     else:  # An issuer that is down must not delay the jobs of another issuer.
                         temporary_failure = explained
         if temporary_failure is not None:
             raise temporary_failure
         self._position = state.size
 
-    def _resume(self, ceremony_state: CeremonyState, state: LogState) -> None:
+    def _resume(self, ceremony: CeremonyState, state: LogState) -> None:
         now = truncate_to_milliseconds(self._host.now())
-        request = draft_resumed_request(ceremony_state, state.policy.digest, at=now)
+        request = draft_resumed_request(ceremony, state.policy.digest, at=now)
         with self._host.log() as (_, history):
             requested_at = first_requested_at(
-                ceremony_state, ceremonies_of(history, request.product, request.version)
+                ceremony, ceremonies_of(history, request.product, request.version)
             )
         attachments = self._host.attachments(attachments_of(request))
         evidence = {
             file.name: attachments[file.attachment].content
-            for file in require_readable(ceremony_state.notes).evidence
+            for file in require_readable(ceremony.notes).evidence
             if file.attachment in attachments
         }
-        is_same_log = ceremony_state.ceremony.policy.log.origin == state.policy.log.origin
+        is_same_log = ceremony.ceremony.policy.log.origin == state.policy.log.origin
         # Agents make the same check, so a request that fails it could never be approved.
         check_job(
             request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now

@@ -122,16 +122,16 @@ class OidcAdmission:
         with self._host.log() as (state, history):
             ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
-        for ceremony_state in reversed(ceremonies):
-            if ceremony_state.request.signer not in machines:
+        for ceremony in reversed(ceremonies):
+            if ceremony.request.signer not in machines:
                 continue
-            evidence = require_readable(ceremony_state.notes).evidence
+            evidence = require_readable(ceremony.notes).evidence
             token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
             for attachment in self._host.attachments(token_digests).values():
                 claims = _read_claims(attachment.content)
-                if ceremony_state.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
+                if ceremony.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
                     return True
-                require(claims != _read_claims(token), "job.used", release=ceremony_state.release)
+                require(claims != _read_claims(token), "job.used", release=ceremony.release)
         return False
 
 

@@ -60,9 +60,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     at, directory = datetime.now(UTC), options.to
-    trust_context = load_trust_context(options.trust, options.status, offline=False)
-    trust_context = add_adjacent_status(trust_context, directory_of(options.bundle))
-    ceremony, approvals = _open(options.bundle, trust_context, allow_demo=options.allow_demo, at=at)
+    context = load_trust_context(options.trust, options.status, offline=False)
+    context = add_adjacent_status(context, directory_of(options.bundle))
+    ceremony, approvals = _open(options.bundle, context, allow_demo=options.allow_demo, at=at)
     _write(directory, approvals)
     commands = {approval.signer: _commands(approval, directory, ceremony.request) for approval in approvals}
     if options.json:
@@ -70,29 +70,29 @@ def run(options: Options) -> int:
             {"signer": approval.signer, "key": approval.key.id, **commands[approval.signer]}
             for approval in approvals
         ]
-        print_json({"done": True, "approvals": rows, "warnings": trust_context.warnings})
+        print_json({"done": True, "approvals": rows, "warnings": context.warnings})
         return ExitCode.DONE
     screen = Screen(sys.stdout)
     result = f"Exported the approvals of {names_text(commands)} to {shell_quote(directory)}."
     screen.say(Severity.PROVED, result)
     limitation = "Other tools accept a single approval. They do not enforce the quorum or detect a demo."
-    for warning in (*trust_context.warnings, limitation):
+    for warning in (*context.warnings, limitation):
         screen.say(Severity.WARNING, warning)
-    screen.say(*revocations_line(trust_context, at=at))
+    screen.say(*revocations_line(context, at=at))
     for name, by_tool in commands.items():
         screen.command(f"To verify {name}'s approval:", next(iter(by_tool.values())))
     return ExitCode.DONE
 
 
 def _open(
-    path: str, trust_context: TrustContext, *, allow_demo: bool, at: datetime
+    path: str, context: TrustContext, *, allow_demo: bool, at: datetime
 ) -> tuple[Ceremony, list[SignedApproval]]:
     """Verify a bundle, and return its ceremony and approvals.
 
     Only a valid, fully approved release is accepted, because other tools treat an approval as permanent.
     """
     with explaining(
-        organisation=trust_context.trust.organisation,
+        organisation=context.trust.organisation,
         document=path,
         kind="a bundle",
         now=at,
@@ -100,7 +100,7 @@ def _open(
     ):
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
         commit = verify_whole_release(
-            data, trust_context.trust, status=trust_context.status, at=at, allow_break_glass=True
+            data, context.trust, status=context.status, at=at, allow_break_glass=True
         )
         ceremony = commit.ceremony
         require(allow_demo or not is_demo(ceremony.policy), "release.demo")

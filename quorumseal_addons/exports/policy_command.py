@@ -122,19 +122,17 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
             _usage_error("--trust is required because no agent is installed")
         with open_host(options) as host, host.log() as (state, _):
             return state.root.organisation, state.policy, state.blocked
-    trust_context, at = load_trust_context(options.trust, options.status, offline=False), datetime.now(UTC)
-    with explaining(
-        organisation=trust_context.trust.organisation, document=options.status or "status", now=at
-    ):
-        if trust_context.status is None:
+    context, at = load_trust_context(options.trust, options.status, offline=False), datetime.now(UTC)
+    with explaining(organisation=context.trust.organisation, document=options.status or "status", now=at):
+        if context.status is None:
             raise QuorumsealError("status.missing")
         # An outdated policy would count the approvals of people who have left.
-        check_fresh(trust_context.status, trust_context.trust, at=at)
+        check_fresh(context.status, context.trust, at=at)
         require(
-            trust_context.trust.oldest_policy in (None, *trust_context.status.policy.lineage),
+            context.trust.oldest_policy in (None, *context.status.policy.lineage),
             "policy.too_old",
         )
-    return trust_context.trust.organisation, trust_context.status.policy, frozenset()
+    return context.trust.organisation, context.status.policy, frozenset()
 
 
 def _usage_error(reason: str) -> NoReturn:

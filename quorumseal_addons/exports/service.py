@@ -17,10 +17,8 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
         publish_sidecars(host, "approvals", _make_files, stop)
 
 
-def _make_files(ceremony_state: CeremonyState) -> dict[str, bytes]:
+def _make_files(ceremony: CeremonyState) -> dict[str, bytes]:
     from quorumseal_addons.exports.approval_files import files_for_cosign
     from quorumseal_addons.images.approvals import approvals_of
 
-    return files_for_cosign(
-        approvals_of(ceremony_state.ceremony, (stored.entry for stored in ceremony_state.chain))
-    )
+    return files_for_cosign(approvals_of(ceremony.ceremony, (stored.entry for stored in ceremony.chain)))

@@ -108,35 +108,29 @@ class RegistryExporter:
                 "image-signatures",
                 publish=self._attach_signatures,
                 withdraw=partial(self._withdraw, _SIGNATURES),
-                edition=lambda state, ceremony_state: " ".join(
-                    key.id for key in _release_keys(state, ceremony_state)
-                ),
+                edition=lambda state, ceremony: " ".join(key.id for key in _release_keys(state, ceremony)),
             ),
         )
 
-    def _configured_images(
-        self, ceremony_state: CeremonyState
-    ) -> Iterator[tuple[RequestedImage, Repository]]:
+    def _configured_images(self, ceremony: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
         """Yield the release's images that are under a configured prefix, each with a repository client.
 
         The requester chose the image references. Skipping all other repositories prevents a requester from
         directing where the coordinator uses its registry credentials.
         """
-        for image in images_in(ceremony_state.request.artifacts):
+        for image in images_in(ceremony.request.artifacts):
             if (reference := find_reference(image)) and f"{reference.repository_address}/".startswith(
                 self._prefixes
             ):
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
-    def _attach_approvals(self, ceremony_state: CeremonyState) -> None:
-        marker = {_APPROVALS: ceremony_state.request.digest}
+    def _attach_approvals(self, ceremony: CeremonyState) -> None:
+        marker = {_APPROVALS: ceremony.request.digest}
         with self._write_lock:
-            for image, repository in self._configured_images(ceremony_state):
-                bundle = self._host.published(ceremony_state.request.digest).bundle
+            for image, repository in self._configured_images(ceremony):
+                bundle = self._host.published(ceremony.request.digest).bundle
                 push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=marker)
-                for approval in approvals_of(
-                    ceremony_state.ceremony, (logged.entry for logged in ceremony_state.chain)
-                ):
+                for approval in approvals_of(ceremony.ceremony, (logged.entry for logged in ceremony.chain)):
                     if approval.key.is_plain:
                         envelope = canonical_json(approval.envelope.to_json())
                         push_attachment(
@@ -146,17 +140,17 @@ class RegistryExporter:
                             repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | marker, suffix="att"
                         )
 
-    def _attach_signatures(self, ceremony_state: CeremonyState) -> None:
+    def _attach_signatures(self, ceremony: CeremonyState) -> None:
         with self._host.log() as (state, _):
-            keys = _release_keys(state, ceremony_state)
-        if not keys or not any(self._configured_images(ceremony_state)):
+            keys = _release_keys(state, ceremony)
+        if not keys or not any(self._configured_images(ceremony)):
             return
         signed, marker = (
-            self._wait_for_signatures(ceremony_state, keys),
-            {_SIGNATURES: ceremony_state.request.digest},
+            self._wait_for_signatures(ceremony, keys),
+            {_SIGNATURES: ceremony.request.digest},
         )
         with self._write_lock:
-            for image, repository in self._configured_images(ceremony_state):
+            for image, repository in self._configured_images(ceremony):
                 bundle = signed[image.uri].bundle.encode()
                 push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | marker)
                 for signature in signed[image.uri].signatures:
@@ -165,25 +159,23 @@ class RegistryExporter:
                         repository, signature.digest, _SIMPLE, signature.payload.encode(), annotations
                     )
 
-    def _wait_for_signatures(
-        self, ceremony_state: CeremonyState, keys: Sequence[Key]
-    ) -> dict[str, _SignedImage]:
+    def _wait_for_signatures(self, ceremony: CeremonyState, keys: Sequence[Key]) -> dict[str, _SignedImage]:
         """Return the release key's published image signatures by image URI, waiting briefly if necessary.
 
         An available key signs within moments, so only the first attempt waits. Signatures from a key that the
         policy no longer lists may still be published, and are ignored.
         """
         end = time.monotonic() + (
-            0 if ceremony_state.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS
+            0 if ceremony.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS
         )
-        self._awaited.add(ceremony_state.request.digest)
+        self._awaited.add(ceremony.request.digest)
         while True:
-            data = dict(self._host.published(ceremony_state.request.digest).beside).get(_SIGNED_IMAGES)
+            data = dict(self._host.published(ceremony.request.digest).beside).get(_SIGNED_IMAGES)
             signed = (
                 [*map(_SignedImage.read, FieldReader(json.loads(data)).objects("images"))] if data else []
             )
             if signed and any(map(signed[0].signatures[0].is_signed_by, keys)):
-                self._awaited.discard(ceremony_state.request.digest)
+                self._awaited.discard(ceremony.request.digest)
                 return {image.uri: image for image in signed}
             if time.monotonic() >= end:
                 reason = "the release key has not signed this release yet"
@@ -191,15 +183,15 @@ class RegistryExporter:
                 raise UserFacingError("image.unsigned", reason, next_step)
             time.sleep(0.1)
 
-    def _withdraw(self, annotation: str, ceremony_state: CeremonyState) -> None:
+    def _withdraw(self, annotation: str, ceremony: CeremonyState) -> None:
         """Remove everything that one exporter attached for a release.
 
         All removals are attempted before the first error is raised. Otherwise, a registry that is unreachable
         or forbids deletion would prevent the remaining attachments from being withdrawn.
         """
-        marker, failures = {annotation: ceremony_state.request.digest}, []
+        marker, failures = {annotation: ceremony.request.digest}, []
         with self._write_lock:
-            for image, repository in self._configured_images(ceremony_state):
+            for image, repository in self._configured_images(ceremony):
                 steps = [
                     partial(remove_signatures, repository, digest_text(subject)) for subject in image.subjects
                 ]
@@ -216,5 +208,5 @@ class RegistryExporter:
             raise failures[0]
 
 
-def _release_keys(state: LogState, ceremony_state: CeremonyState) -> list[Key]:
-    return [key.key for key in state.policy.release_keys if ceremony_state.request.product in key.products]
+def _release_keys(state: LogState, ceremony: CeremonyState) -> list[Key]:
+    return [key.key for key in state.policy.release_keys if ceremony.request.product in key.products]

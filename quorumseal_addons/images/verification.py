@@ -28,9 +28,7 @@ MAX_VERIFICATION_SECONDS: Final = 20.0
 _IN_REGISTRY: Final = "the bundle in the registry"
 
 
-def verify_image_reference(
-    address: str, trust_context: TrustContext, options: VerifyOptions
-) -> VerificationResult:
+def verify_image_reference(address: str, context: TrustContext, options: VerifyOptions) -> VerificationResult:
     """Verify that the image reference ``address`` belongs to an approved release.
 
     Anyone with push access can attach arbitrary data to an image, so each attached bundle is verified
@@ -41,7 +39,7 @@ def verify_image_reference(
     digest = repository.fetch_manifest(reference.tag_or_digest).digest
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if options.bundle is not None:
-        with explaining(organisation=trust_context.trust.organisation, document=options.bundle):
+        with explaining(organisation=context.trust.organisation, document=options.bundle):
             bundles = [read_bytes(options.bundle, MAX_DOCUMENT_BYTES)]
     error: UserFacingError = ImageError(
         "bundle.missing",
@@ -50,7 +48,7 @@ def verify_image_reference(
     )
     for data in bundles:
         try:
-            return _verify_with_bundle(data, address, digest, trust_context, options)
+            return _verify_with_bundle(data, address, digest, context, options)
         except UserFacingError as failure:
             # An invalid attachment must not hide the error that says that the release was revoked.
             error = error if error.code.startswith("release.") else failure
@@ -58,7 +56,7 @@ def verify_image_reference(
 
 
 def _verify_with_bundle(
-    data: bytes, address: str, digest: str, trust_context: TrustContext, options: VerifyOptions
+    data: bytes, address: str, digest: str, context: TrustContext, options: VerifyOptions
 ) -> VerificationResult:
     at, source = options.at, options.bundle or _IN_REGISTRY
     inputs = VerificationInput(
@@ -69,20 +67,20 @@ def _verify_with_bundle(
         allow_break_glass=options.allow_break_glass,
     )
     with explaining(
-        organisation=trust_context.trust.organisation,
-        **trust_context.hints,
+        organisation=context.trust.organisation,
+        **context.hints,
         document=options.bundle or "bundle",
         kind="a bundle",
         now=at,
         wanted=describe_expected_release(inputs),
         path="it",
     ):
-        release = verify(data, trust_context.trust, inputs, status=trust_context.status, at=at)
+        release = verify(data, context.trust, inputs, status=context.status, at=at)
         request = release.commit.ceremony.request
         image, artifact = _match(request, read_reference(address), digest, renamed=options.renamed)
-        if trust_context.status is not None:
+        if context.status is not None:
             check_not_revoked(
-                request, {subject.digest.sha256 for subject in image.subjects}, trust_context.status, at
+                request, {subject.digest.sha256 for subject in image.subjects}, context.status, at
             )
         if options.bundle is not None and not options.renamed:
             check_bundle_name(options.bundle, request)
@@ -90,8 +88,8 @@ def _verify_with_bundle(
             files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
             bundle=source,
             release=replace(release, artifacts=(artifact,)),
-            trust_context=trust_context,
-            revocations_known_until=trust_context.revocations_until(at),
+            trust_context=context,
+            revocations_known_until=context.revocations_until(at),
         )
         require(options.allow_demo or not verified.is_demo, "release.demo")
     return verified

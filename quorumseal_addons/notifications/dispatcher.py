@@ -129,16 +129,12 @@ class ChannelDispatcher:
 
     def _watching(self, cursor: ChannelCursor, ceremonies: Sequence[CeremonyState]) -> ChannelCursor:
         urgent = [
-            ceremony_state.release
-            for ceremony_state in ceremonies
-            if ceremony_state.request.action is not Action.RELEASE
+            ceremony.release for ceremony in ceremonies if ceremony.request.action is not Action.RELEASE
         ]
-        for ceremony_state in ceremonies:
-            self._next_check.pop(ceremony_state.release, None)
-            self._retry_delays.pop(ceremony_state.release, None)
-        watched = dict.fromkeys(
-            [*urgent, *cursor.watched, *(ceremony_state.release for ceremony_state in ceremonies)]
-        )
+        for ceremony in ceremonies:
+            self._next_check.pop(ceremony.release, None)
+            self._retry_delays.pop(ceremony.release, None)
+        watched = dict.fromkeys([*urgent, *cursor.watched, *(ceremony.release for ceremony in ceremonies)])
         return replace(cursor, watched=tuple(watched))
 
     def _is_due(self, topic: str) -> bool:

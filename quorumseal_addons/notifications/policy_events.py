@@ -108,19 +108,13 @@ def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterato
     ):
         subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
         for name, ceremonies in ceremonies_by_person.items():
-            newest = max(ceremonies, key=lambda ceremony_state: ceremony_state.chain[0].position)
-            releases = names_text(
-                [ceremony_state.release for ceremony_state in ceremonies], limit=_MAX_LISTED_RELEASES
-            )
-            due = time_text(min(ceremony_state.deadline for ceremony_state in ceremonies))
+            newest = max(ceremonies, key=lambda ceremony: ceremony.chain[0].position)
+            releases = names_text([ceremony.release for ceremony in ceremonies], limit=_MAX_LISTED_RELEASES)
+            due = time_text(min(ceremony.deadline for ceremony in ceremonies))
             yield Notification(
                 kind=kind,
                 about=f"{state.policy.digest} {newest.request.digest}",
-                at=max(
-                    ceremony_state.ended_at or ceremony_state.chain[0].entry.at
-                    for ceremony_state in ceremonies
-                )
-                + delay,
+                at=max(ceremony.ended_at or ceremony.chain[0].entry.at for ceremony in ceremonies) + delay,
                 to=frozenset({name}),
                 subject=subject.format(count_text(len(ceremonies), "request")),
                 paragraphs=(

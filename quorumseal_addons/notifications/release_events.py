@@ -45,7 +45,7 @@ class ReleaseEvents:
         self, record: ReleaseRecord, ceremonies: Sequence[CeremonyState], state: LogState, history: LogHistory
     ) -> None:
         self._record, self._state, self._history = record, state, history
-        self._ceremonies = {ceremony_state.request.digest: ceremony_state for ceremony_state in ceremonies}
+        self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
         self._main, self._ceremony = record.request(record.main), self._ceremonies[record.main]
         self._name = f"{record.product} {record.version}"
 
@@ -148,11 +148,11 @@ class ReleaseEvents:
         is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
         since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
         holds = (
-            ceremony_state
-            for ceremony_state in self._ceremonies.values()
-            if ceremony_state.is_committed and ceremony_state.request.action is Action.HOLD
+            ceremony
+            for ceremony in self._ceremonies.values()
+            if ceremony.is_committed and ceremony.request.action is Action.HOLD
         )
-        freed = max([since, *(ceremony_state.ceremony.until or since for ceremony_state in holds)])
+        freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
         if record.verdict.break_glass and (until := record.verdict.until):
             times = reminder_times(since, until, find_calendar(self._state))
             at = newest_of(since, times, at=record.as_of)
@@ -190,17 +190,17 @@ class ReleaseEvents:
             return
         calendar = settings.calendar
         for step in (step for step in self._record.next if step.do is PendingAction.REPORT):
-            ceremony_state = self._ceremonies[step.request or ""]
-            start = ceremony_state.chain[-1].entry.at
+            ceremony = self._ceremonies[step.request or ""]
+            start = ceremony.chain[-1].entry.at
             end = start + settings.report_within
             due = Notification(
                 kind="report-due",
-                about=ceremony_state.request.digest,
+                about=ceremony.request.digest,
                 at=min(half_time(start, end, calendar), end),
                 to=frozenset(step.who),
                 subject=f"Incident report due for the break-glass release of {self._name}",
                 paragraphs=(f"{names_text(step.who, 'or')} must submit the report by {time_text(end)}.",),
-                command=f"quorumseal report {ceremony_state.release} --reason TEXT",
+                command=f"quorumseal report {ceremony.release} --reason TEXT",
             )
             if self._record.as_of < end:
                 yield due

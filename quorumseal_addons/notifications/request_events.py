@@ -34,10 +34,10 @@ class RequestEvents:
     """Derives the notifications for one of the requests in a release record."""
 
     def __init__(
-        self, record: ReleaseRecord, request: RequestRecord, ceremony_state: CeremonyState, state: LogState
+        self, record: ReleaseRecord, request: RequestRecord, ceremony: CeremonyState, state: LogState
     ) -> None:
-        self._record, self._request, self._ceremony, self._state = record, request, ceremony_state, state
-        self._name, self._asked_at = f"{record.product} {record.version}", ceremony_state.chain[0].entry.at
+        self._record, self._request, self._ceremony, self._state = record, request, ceremony, state
+        self._name, self._asked_at = f"{record.product} {record.version}", ceremony.chain[0].entry.at
         self._calendar = find_calendar(state) if request.action is Action.RELEASE else None
 
     def draw(self) -> Iterator[Notification]:

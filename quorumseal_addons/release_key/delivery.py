@@ -48,14 +48,14 @@ def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdK
     publish_sidecars(host, DIRECTORY, make, stop, edition=edition_of)
 
 
-def edition_of(state: LogState, ceremony_state: CeremonyState) -> str:
+def edition_of(state: LogState, ceremony: CeremonyState) -> str:
     """Return the ID of the product's release key. When this ID changes, the release is signed again."""
-    key = find_release_key(state.policy, ceremony_state.request.product)
+    key = find_release_key(state.policy, ceremony.request.product)
     return "" if key is None else key.id
 
 
 def make_files(
-    host: SubscriberHost, ceremony_state: CeremonyState, key_manager: ThresholdKeyManager | None = None
+    host: SubscriberHost, ceremony: CeremonyState, key_manager: ThresholdKeyManager | None = None
 ) -> Mapping[str, bytes]:
     """Have a release signed, and return the files to publish, by name.
 
@@ -64,39 +64,39 @@ def make_files(
     with host.log() as (state, _):
         organisation, key = (
             state.root.organisation,
-            find_release_key(state.policy, ceremony_state.request.product),
+            find_release_key(state.policy, ceremony.request.product),
         )
     if key is None:
         return {}
     try:
-        check_may_sign(key, ceremony_state.ceremony, state.policy)
+        check_may_sign(key, ceremony.ceremony, state.policy)
     except UserFacingError as error:
-        if error.code != OUTDATED or host.now() < ceremony_state.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
+        if error.code != OUTDATED or host.now() < ceremony.chain[-1].entry.at + _REPORT_UNSIGNED_FOR:
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
     messages, holders = (
-        messages_of(organisation, ceremony_state.request, key),
+        messages_of(organisation, ceremony.request, key),
         require_readable(state.settings).holders,
     )
     if key_manager and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
-        signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony_state.request.digest, messages)
+        signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony.request.digest, messages)
     else:
-        signatures = _sign(host, ceremony_state, messages)
+        signatures = _sign(host, ceremony, messages)
     try:
-        return files_of(organisation, ceremony_state.request, key, signatures)
+        return files_of(organisation, ceremony.request, key, signatures)
     except BadSignatureError:
         raise invalid_response_error() from None
 
 
 def _sign(
-    host: SubscriberHost, ceremony_state: CeremonyState, messages: tuple[bytes, ...]
+    host: SubscriberHost, ceremony: CeremonyState, messages: tuple[bytes, ...]
 ) -> Mapping[bytes, bytes]:
     """Request signatures from the signing host, and return them by message without verifying them."""
-    command = read_command(host.settings_file, ceremony_state.request.product)
+    command = read_command(host.settings_file, ceremony.request.product)
     _require_fresh_status(host)
-    published = host.published(ceremony_state.request.digest)
+    published = host.published(ceremony.request.digest)
     response = request_signatures(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, response.signatures, strict=False))
 

@@ -71,18 +71,18 @@ class TimestampAuthority(Frozen):
 
 def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
     """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
-    publish_sidecars(host, ADD_ON, lambda ceremony_state: make_files(host, authority, ceremony_state), stop)
+    publish_sidecars(host, ADD_ON, lambda ceremony: make_files(host, authority, ceremony), stop)
 
 
 def make_files(
-    host: SubscriberHost, authority: TimestampAuthority, ceremony_state: CeremonyState
+    host: SubscriberHost, authority: TimestampAuthority, ceremony: CeremonyState
 ) -> dict[str, bytes]:
     """Return the contents of a release's timestamp directory, by file name.
 
     The authority's first response is stored and reused. If the files are published again after a hold, a new
     timestamp would state a later time and therefore prove less.
     """
-    commit = ceremony_state.chain[-1].entry.data
+    commit = ceremony.chain[-1].entry.data
     storage_key = f"answer {digest_of(commit)}"
     if (response_der := host.get_value(ADD_ON, storage_key)) is None:
         host.put_value(ADD_ON, storage_key, response_der := authority.fetch_response(commit))

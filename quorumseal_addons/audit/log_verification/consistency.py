@@ -148,11 +148,11 @@ def _find_hidden(audit: AuditContext, data: bytes) -> Iterator[str]:
     )
     status = open_status(data, trust)
     signed_at = status.signed_at - MAX_CLOCK_SKEW
-    for ceremony_state in audit.ceremonies(index_keys.revocations()):
-        outcome, commit = outcome_of(ceremony_state), ceremony_state.chain[-1].entry
+    for ceremony in audit.ceremonies(index_keys.revocations()):
+        outcome, commit = outcome_of(ceremony), ceremony.chain[-1].entry
         is_active = outcome.revocation is not None and outcome.revocation.is_active_at(status.signed_at)
         if is_active and commit.at < signed_at and outcome not in status.revocations:
-            yield request_text(ceremony_state.request)
+            yield request_text(ceremony.request)
     earlier = [policy.policy for policy in audit.policies() if policy.entry.at < signed_at]
     published = {key.id for key in status.policy.revoked_keys}
     for key in (key.id for policy in earlier[-1:] for key in policy.revoked_keys if key.id not in published):

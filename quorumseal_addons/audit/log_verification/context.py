@@ -102,9 +102,9 @@ class AuditContext:
                 self.store.add_attachment(attachment)
             self._unavailable |= missing - fetched.keys()
 
-    def attached(self, ceremony_state: CeremonyState) -> AttachmentSet:
+    def attached(self, ceremony: CeremonyState) -> AttachmentSet:
         """Return the findings and texts that are attached to a ceremony's statements."""
-        return AttachmentSet(self.attachments(digests_to_read([ceremony_state])))
+        return AttachmentSet(self.attachments(digests_to_read([ceremony])))
 
     def text(self, digest: str | None) -> str | None:
         """Return the text of an attachment for display. See ``AttachmentSet.text``."""

@@ -70,22 +70,22 @@ class ViolationDetector:
         self._overdue_status: datetime | None = None
 
     def inspect_statement(
-        self, statement: Statement, key: Key, ceremony_state: CeremonyState, entry: Entry, before: LogState
+        self, statement: Statement, key: Key, ceremony: CeremonyState, entry: Entry, before: LogState
     ) -> None:
         """Record a violation if the coordinator should have refused this request or decision."""
         ignored_codes = {"policy.unreadable"}  # A newer coordinator may have been right to admit it.
-        if any(isinstance(notes, Unreadable) for notes in (ceremony_state.notes, statement_notes(statement))):
+        if any(isinstance(notes, Unreadable) for notes in (ceremony.notes, statement_notes(statement))):
             statement = replace(statement, notes=None)
             ignored_codes.add("request.open_exists")  # The notes may say that it supersedes the open request.
-            if earlier := before.open_ceremonies.get(ceremony_state.request.digest):
-                readable = {ceremony_state.request.digest: _without_unreadable(earlier)}
+            if earlier := before.open_ceremonies.get(ceremony.request.digest):
+                readable = {ceremony.request.digest: _without_unreadable(earlier)}
                 before = replace(before, open_ceremonies={**before.open_ceremonies, **readable})
         try:
             check_admissible(statement, key, before, self._history, at=entry.at)
         except QuorumsealError as error:
             if error.code in ignored_codes:
                 return
-            about = request_text(ceremony_state.request)
+            about = request_text(ceremony.request)
             about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
             says = f"The coordinator accepted {what}, although {reason_text(error)}"
@@ -93,15 +93,15 @@ class ViolationDetector:
 
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
-        ceremony_state, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
-        if isinstance(ceremony_state.notes, Unreadable) and recorded in (
+        ceremony, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
+        if isinstance(ceremony.notes, Unreadable) and recorded in (
             EndReason.EXPIRED,
             EndReason.SUPERSEDED,
         ):
             return  # The unreadable notes could set a deadline or name a replacement request.
-        ceremony_state = _without_unreadable(ceremony_state)
-        due = find_end_reason(ceremony_state, before, self._history, at=entry.at)
-        about = request_text(ceremony_state.request)
+        ceremony = _without_unreadable(ceremony)
+        due = find_end_reason(ceremony, before, self._history, at=entry.at)
+        about = request_text(ceremony.request)
         if due is recorded or isinstance(before.settings, Unreadable):
             return
         if recorded is not EndReason.COMMITTED:
@@ -109,7 +109,7 @@ class ViolationDetector:
             code, says = "aborted", f"ended {about} as {ending_text(recorded)}, although the request {actual}"
         elif due is not None:
             code, says = "committed", f"approved {about}, although the request was {ending_text(due)}"
-        elif until := commits_at(ceremony_state, before):
+        elif until := commits_at(ceremony, before):
             code, says = (
                 "veto-window",
                 f"approved {about}, although it could be vetoed until {time_text(until)}",
@@ -152,19 +152,19 @@ class ViolationDetector:
         for name in before.open_ceremonies.keys() - after.open_ceremonies.keys():
             self._late_from.pop(name, None)
             self._reported.discard(name)
-        if ceremony_state := after.open_ceremonies.get(entry.ceremony or ""):
-            self._expect(ceremony_state, after, is_affected=_ends_with_rejection(ceremony_state))
+        if ceremony := after.open_ceremonies.get(entry.ceremony or ""):
+            self._expect(ceremony, after, is_affected=_ends_with_rejection(ceremony))
         for other in _affected_by(entry, before, after):
             self._expect(other, after, is_affected=True)
 
-    def _expect(self, ceremony_state: CeremonyState, state: LogState, *, is_affected: bool) -> None:
+    def _expect(self, ceremony: CeremonyState, state: LogState, *, is_affected: bool) -> None:
         """Record when a request must end: immediately if an entry ends it, or soon after its deadline."""
-        at, ends = state.witness_state.at, scheduled_end(ceremony_state, state)
+        at, ends = state.witness_state.at, scheduled_end(ceremony, state)
         is_due = ends <= at or (
-            is_affected and find_end_reason(ceremony_state, state, self._history, at=at) is not None
+            is_affected and find_end_reason(ceremony, state, self._history, at=at) is not None
         )
-        if ceremony_state.request.digest not in self._reported:
-            self._late_from[ceremony_state.request.digest] = at if is_due else ends + MAX_CLOCK_SKEW
+        if ceremony.request.digest not in self._reported:
+            self._late_from[ceremony.request.digest] = at if is_due else ends + MAX_CLOCK_SKEW
 
     def inspect_omissions(self, state: LogState) -> None:
         """Record a violation for each required entry that is missing after all entries with one timestamp.
@@ -174,11 +174,11 @@ class ViolationDetector:
         at, position = state.witness_state.at, state.size - 1
         for name in [name for name, late in self._late_from.items() if late <= at]:
             del self._late_from[name]
-            ceremony_state = state.open_ceremonies[name]
-            due = find_end_reason(ceremony_state, state, self._history, at=at)
+            ceremony = state.open_ceremonies[name]
+            due = find_end_reason(ceremony, state, self._history, at=at)
             if due and not isinstance(state.settings, Unreadable):
                 self._reported.add(name)
-                about = request_text(ceremony_state.request)
+                about = request_text(ceremony.request)
                 if due is EndReason.COMMITTED:
                     says = f"The coordinator withheld the commit entry for {about}, which had reached quorum"
                     self._add("withheld", says, at, position)
@@ -202,26 +202,24 @@ class ViolationDetector:
             self.violations.append(Violation(at=at, code=code, says=says + more, position=position))
 
 
-def _without_unreadable(ceremony_state: CeremonyState) -> CeremonyState:
+def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
     """Return a ceremony without its request's unreadable notes, so that its deadline is the signed expiry.
 
     Notes can only restrict a request. Anything that is a violation without the notes is therefore also a
     violation with them, and a coordinator cannot hide a violation behind an unknown field.
     """
-    if not isinstance(ceremony_state.notes, Unreadable):
-        return ceremony_state
-    request = replace(ceremony_state.request, notes=None)
+    if not isinstance(ceremony.notes, Unreadable):
+        return ceremony
+    request = replace(ceremony.request, notes=None)
     return replace(
-        ceremony_state,
-        ceremony=replace(ceremony_state.ceremony, request=request),
+        ceremony,
+        ceremony=replace(ceremony.ceremony, request=request),
         notes=request_notes(request),
     )
 
 
-def _ends_with_rejection(ceremony_state: CeremonyState) -> bool:
-    return any(
-        isinstance(decision.decision, Rejection) for decision in ceremony_state.ceremony.decisions[-1:]
-    )
+def _ends_with_rejection(ceremony: CeremonyState) -> bool:
+    return any(isinstance(decision.decision, Rejection) for decision in ceremony.ceremony.decisions[-1:])
 
 
 def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[CeremonyState]:
@@ -235,9 +233,9 @@ def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Ce
     if entry.type is EntryType.COMMIT:
         request = before.open_ceremonies[name].request
         return [
-            ceremony_state
-            for ceremony_state in after.open_ceremonies.values()
-            if may_supersede(request, ceremony_state.request)
+            ceremony
+            for ceremony in after.open_ceremonies.values()
+            if may_supersede(request, ceremony.request)
         ]
     if entry.type is EntryType.STATEMENT and entry.previous is None:
         replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")

@@ -148,12 +148,12 @@ class Replay:
         entry = staged.entry
         match entry.type:
             case EntryType.STATEMENT:
-                ceremony_state = staged.state.open_ceremonies[entry.ceremony or ""]
-                signed: tuple[Statement, Key] = ceremony_state.request, ceremony_state.ceremony.request_key
+                ceremony = staged.state.open_ceremonies[entry.ceremony or ""]
+                signed: tuple[Statement, Key] = ceremony.request, ceremony.ceremony.request_key
                 if entry.previous is not None:
-                    latest = ceremony_state.ceremony.decisions[-1]
+                    latest = ceremony.ceremony.decisions[-1]
                     signed = latest.decision, latest.key
-                self.detector.inspect_statement(*signed, ceremony_state, entry, before)
+                self.detector.inspect_statement(*signed, ceremony, entry, before)
                 self._index(*signed, entry)
             case EntryType.COMMIT | EntryType.ABORT:
                 self.detector.inspect_ending(entry, before)

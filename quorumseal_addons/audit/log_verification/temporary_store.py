@@ -72,10 +72,10 @@ class TemporaryStore:
             self.label(logged.position, label)
         self._add_to_cache(logged)
 
-    def cache_ended_ceremony(self, ceremony_state: CeremonyState, position: int) -> None:
+    def cache_ended_ceremony(self, ceremony: CeremonyState, position: int) -> None:
         """Cache a ceremony that is ending, so that queries do not have to verify its signatures again."""
-        if ceremony_state.chain[0].position in self._cache:
-            self._ended[ceremony_state.request.digest] = ceremony_state, position
+        if ceremony.chain[0].position in self._cache:
+            self._ended[ceremony.request.digest] = ceremony, position
 
     def ceremony(self, request: str) -> CeremonyState:
         """Return the ceremony of the request with the given digest."""

@@ -73,38 +73,34 @@ def findings_of(reference: AttachmentReference, audit: AuditContext) -> tuple[Fi
 
 def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each break-glass request, with the status of its ratification and incident report."""
-    for ceremony_state in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
-        if not audit.period.has(_date_of(ceremony_state)):
+    for ceremony in audit.ceremonies(AuditIndexKey.BREAK_GLASS):
+        if not audit.period.has(_date_of(ceremony)):
             continue
-        reports = [logged for logged in ceremony_state.declared if isinstance(logged.declaration, Report)]
-        ratified_at = _find_ratification(ceremony_state, audit)
+        reports = [logged for logged in ceremony.declared if isinstance(logged.declaration, Report)]
+        ratified_at = _find_ratification(ceremony, audit)
         reported_at = reports[0].at if reports else None
-        if ceremony_state.is_committed:
-            ratification = _ratification_status(ceremony_state, ratified_at, audit)
-            report = _report_status(ceremony_state, reported_at, audit)
+        if ceremony.is_committed:
+            ratification = _ratification_status(ceremony, ratified_at, audit)
+            report = _report_status(ceremony, reported_at, audit)
             severity = min(ratification[0], report[0], key=lambda severity: severity.rank)
             duties = f"{ratification[1]}; {report[1]}"
-            says = (
-                f"{_approvers_text(ceremony_state)} approved {request_text(ceremony_state.request)}: {duties}"
-            )
+            says = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
         else:
-            ended = f"{'was' if ceremony_state.ending else 'is'} {ending_text(ceremony_state.ending)}"
+            ended = f"{'was' if ceremony.ending else 'is'} {ending_text(ceremony.ending)}"
             by = (
-                f" by {names_text(sorted(ceremony_state.objectors))}"
-                if ceremony_state.ending is EndReason.REJECTED
+                f" by {names_text(sorted(ceremony.objectors))}"
+                if ceremony.ending is EndReason.REJECTED
                 else ""
             )
             severity = Severity.WARNING
-            says = (
-                f"{_requester(ceremony_state)}'s break-glass request for {ceremony_state.release} {ended}{by}"
-            )
-        written = [(report.signer, audit.text(report.text)) for report in ceremony_state.declarations(Report)]
+            says = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
+        written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
         row = describe_ceremony(
-            ceremony_state,
+            ceremony,
             audit,
             says,
             severity,
-            ending=str(ceremony_state.ending or "open"),
+            ending=str(ceremony.ending or "open"),
             ratified_at=ratified_at,
             reported_at=reported_at,
             report=written[0][1] if written else None,
@@ -113,11 +109,11 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
         yield replace(row, wrote=(*row.wrote, *quotes))
 
 
-def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> datetime | None:
+def _find_ratification(ceremony: CeremonyState, audit: AuditContext) -> datetime | None:
     """Return when a break-glass release was ratified by a regular approval of the same version and files."""
-    request, after = ceremony_state.request, ceremony_state.chain[-1].position
+    request, after = ceremony.request, ceremony.chain[-1].position
     for other in (
-        ceremonies_of(audit.store, request.product, request.version) if ceremony_state.is_committed else ()
+        ceremonies_of(audit.store, request.product, request.version) if ceremony.is_committed else ()
     ):
         is_full = other.is_committed and other.request.action is Action.RELEASE
         if (
@@ -130,12 +126,12 @@ def _find_ratification(ceremony_state: CeremonyState, audit: AuditContext) -> da
 
 
 def _ratification_status(
-    ceremony_state: CeremonyState, ratified_at: datetime | None, audit: AuditContext
+    ceremony: CeremonyState, ratified_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
-    until = ceremony_state.ceremony.until or audit.at
+    until = ceremony.ceremony.until or audit.at
     if ratified_at is not None:
         return Severity.WARNING, "ratified" if ratified_at < until else "ratified only after it had expired"
-    if validity_of(ceremony_state, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
+    if validity_of(ceremony, audit.state, audit.store, at=audit.at).condition is Validity.REVOKED:
         return Severity.WARNING, "later revoked"
     return (
         (Severity.WARNING, "not ratified yet") if audit.at < until else (Severity.CRITICAL, "never ratified")
@@ -143,17 +139,17 @@ def _ratification_status(
 
 
 def _report_status(
-    ceremony_state: CeremonyState, reported_at: datetime | None, audit: AuditContext
+    ceremony: CeremonyState, reported_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
     """Return the severity and status of a break-glass release's incident report.
 
     The deadline comes from the policy at the time of the release, so a later policy cannot extend it.
     """
-    settings = settings_of(ceremony_state.ceremony.policy)
+    settings = settings_of(ceremony.ceremony.policy)
     if isinstance(settings, Unreadable):
         status = "no incident report" if reported_at is None else "incident report submitted"
         return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
-    due = _date_of(ceremony_state) + settings.report_within
+    due = _date_of(ceremony) + settings.report_within
     if reported_at is not None:
         return Severity.WARNING, f"incident report submitted{'' if reported_at < due else ' late'}"
     if audit.at < due:
@@ -163,23 +159,23 @@ def _report_status(
 
 def list_waivers(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each request that was approved with waived checks."""
-    for ceremony_state in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
-        checks = tuple(sorted(ceremony_state.request.waivers))
-        what = f"{request_text(ceremony_state.request)} with a waiver for {names_text(checks)}"
-        says = f"{_approvers_text(ceremony_state)} approved {what}"
-        yield describe_ceremony(ceremony_state, audit, says, checks=checks)
+    for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.WAIVER)):
+        checks = tuple(sorted(ceremony.request.waivers))
+        what = f"{request_text(ceremony.request)} with a waiver for {names_text(checks)}"
+        says = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, says, checks=checks)
 
 
 def list_lifts(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approved release that lifted a hold or a revocation."""
-    for ceremony_state in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
-        stops = audit.store.find(index_keys.revocations(ceremony_state.request.product))
+    for ceremony in audit.committed(audit.ceremonies(AuditIndexKey.LIFT)):
+        stops = audit.store.find(index_keys.revocations(ceremony.request.product))
         requests = {stored.entry.digest: find_request(stored.entry.ceremony, audit.store) for stored in stops}
-        named = (requests.get(lifted) for lifted in sorted(ceremony_state.request.lifts))
+        named = (requests.get(lifted) for lifted in sorted(ceremony.request.lifts))
         lifted = tuple(request_text(request) if request else "an entry not in this log" for request in named)
-        what = f"{ceremony_state.release}, which lifted {names_text(lifted)}"
-        says = f"{_approvers_text(ceremony_state)} approved {what}"
-        yield describe_ceremony(ceremony_state, audit, says, lifted=lifted)
+        what = f"{ceremony.release}, which lifted {names_text(lifted)}"
+        says = f"{_approvers_text(ceremony)} approved {what}"
+        yield describe_ceremony(ceremony, audit, says, lifted=lifted)
 
 
 def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
@@ -191,33 +187,33 @@ def list_retries(audit: AuditContext) -> Iterator[AuditRow]:
     rejected = (state.request for state in ceremonies if state.request.action.releases and state.objectors)
     for product, version in dict.fromkeys((request.product, request.version) for request in rejected):
         objectors: set[str] = set()
-        for ceremony_state in ceremonies_of(audit.store, product, version):
-            if not ceremony_state.request.action.releases:
+        for ceremony in ceremonies_of(audit.store, product, version):
+            if not ceremony.request.action.releases:
                 continue
-            objectors |= ceremony_state.objectors
-            if objectors and ceremony_state.is_committed:
-                if audit.period.has(_date_of(ceremony_state)):
+            objectors |= ceremony.objectors
+            if objectors and ceremony.is_committed:
+                if audit.period.has(_date_of(ceremony)):
                     who = tuple(sorted(objectors))
-                    what = f"{request_text(ceremony_state.request)}, which {names_text(who)} had rejected"
-                    says = f"{_approvers_text(ceremony_state)} approved {what}"
-                    yield describe_ceremony(ceremony_state, audit, says, rejected_by=who)
+                    what = f"{request_text(ceremony.request)}, which {names_text(who)} had rejected"
+                    says = f"{_approvers_text(ceremony)} approved {what}"
+                    yield describe_ceremony(ceremony, audit, says, rejected_by=who)
                 objectors = set()
 
 
 def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each extension of a request's deadline."""
-    for ceremony_state in audit.ceremonies(AuditIndexKey.EXTENSION):
-        for declaration in ceremony_state.declared:
+    for ceremony in audit.ceremonies(AuditIndexKey.EXTENSION):
+        for declaration in ceremony.declared:
             if isinstance(statement := declaration.declaration, Extension) and audit.period.has(
                 declaration.at
             ):
-                deadline = f"the deadline for {request_text(ceremony_state.request)}"
+                deadline = f"the deadline for {request_text(ceremony.request)}"
                 yield AuditRow(
                     at=declaration.at,
                     mark=Severity.WARNING,
                     says=f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}",
                     cells={
-                        "release": ceremony_state.release,
+                        "release": ceremony.release,
                         "signer": statement.signer,
                         "deadline": statement.deadline,
                     },
@@ -226,20 +222,18 @@ def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approved hold or revocation."""
-    for ceremony_state in audit.committed(audit.ceremonies(index_keys.revocations())):
-        until = ceremony_state.ceremony.until
+    for ceremony in audit.committed(audit.ceremonies(index_keys.revocations())):
+        until = ceremony.ceremony.until
         what = (
-            f"revoked {ceremony_state.release}"
+            f"revoked {ceremony.release}"
             if until is None
-            else f"put {ceremony_state.release} on hold until {time_text(until)}"
+            else f"put {ceremony.release} on hold until {time_text(until)}"
         )
-        yield describe_ceremony(
-            ceremony_state, audit, f"{_approvers_text(ceremony_state)} {what}", until=until
-        )
+        yield describe_ceremony(ceremony, audit, f"{_approvers_text(ceremony)} {what}", until=until)
 
 
 def describe_ceremony(
-    ceremony_state: CeremonyState,
+    ceremony: CeremonyState,
     audit: AuditContext,
     says: str,
     severity: Severity = Severity.WARNING,
@@ -247,39 +241,35 @@ def describe_ceremony(
     **cells: Cell,
 ) -> AuditRow:
     """Build a row about a ceremony, with the standard cells for its request and any additional ``cells``."""
-    reason = (
-        UNREADABLE_TEXT
-        if isinstance(ceremony_state.notes, Unreadable)
-        else audit.text(ceremony_state.notes.reason)
-    )
+    reason = UNREADABLE_TEXT if isinstance(ceremony.notes, Unreadable) else audit.text(ceremony.notes.reason)
     return AuditRow(
-        at=_date_of(ceremony_state),
+        at=_date_of(ceremony),
         mark=severity,
         says=says,
-        wrote=texts(reason and f"{ceremony_state.request.signer}: {reason}"),
+        wrote=texts(reason and f"{ceremony.request.signer}: {reason}"),
         cells={
-            "release": ceremony_state.release,
-            "action": str(ceremony_state.request.action),
-            "requester": _requester(ceremony_state),
-            "approvers": _approvers(ceremony_state),
+            "release": ceremony.release,
+            "action": str(ceremony.request.action),
+            "requester": _requester(ceremony),
+            "approvers": _approvers(ceremony),
             "why": reason,
             **cells,
         },
     )
 
 
-def _date_of(ceremony_state: CeremonyState) -> datetime:
-    return ceremony_state.ended_at or ceremony_state.chain[0].entry.at
+def _date_of(ceremony: CeremonyState) -> datetime:
+    return ceremony.ended_at or ceremony.chain[0].entry.at
 
 
-def _requester(ceremony_state: CeremonyState) -> str:
-    return ceremony_state.request.on_behalf_of or ceremony_state.request.signer
+def _requester(ceremony: CeremonyState) -> str:
+    return ceremony.request.on_behalf_of or ceremony.request.signer
 
 
-def _approvers(ceremony_state: CeremonyState) -> tuple[str, ...]:
-    decisions = (decision.decision for decision in ceremony_state.ceremony.decisions)
+def _approvers(ceremony: CeremonyState) -> tuple[str, ...]:
+    decisions = (decision.decision for decision in ceremony.ceremony.decisions)
     return tuple(sorted({decision.signer for decision in decisions if isinstance(decision, Approval)}))
 
 
-def _approvers_text(ceremony_state: CeremonyState) -> str:
-    return names_text(_approvers(ceremony_state))
+def _approvers_text(ceremony: CeremonyState) -> str:
+    return names_text(_approvers(ceremony))

@@ -107,8 +107,7 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
     elif incident.blocked_at:
         steps.append("it has not been revoked, so consumers still accept all of its signatures")
     dependent = {
-        ceremony_state.release: ceremony_state.request
-        for ceremony_state in _find_dependent_releases(incident, keys, audit)
+        ceremony.release: ceremony.request for ceremony in _find_dependent_releases(incident, keys, audit)
     }
     states = {
         name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
@@ -228,13 +227,13 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
         if not audit.period.has(logged.entry.at):
             continue
         statement = read_statement(read_body(logged.entry, Envelope).payload)
-        ceremony_state = audit.store.ceremony(request) if (request := request_of(statement)) else None
+        ceremony = audit.store.ceremony(request) if (request := request_of(statement)) else None
         says, is_needed, is_invalid = f"{statement.signer}'s {statement_noun(statement)}", False, False
-        if ceremony_state is not None:
-            says += f": {request_text(ceremony_state.request)}"
-        if ceremony_state is not None and ceremony_state.is_committed and logged in ceremony_state.chain:
-            is_needed = not count(ceremony_state.ceremony, ceremony_state.ceremony.policy, {key}).is_approved
-            is_invalid = key in validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
+        if ceremony is not None:
+            says += f": {request_text(ceremony.request)}"
+        if ceremony is not None and ceremony.is_committed and logged in ceremony.chain:
+            is_needed = not count(ceremony.ceremony, ceremony.ceremony.policy, {key}).is_approved
+            is_invalid = key in validity_of(ceremony, audit.state, audit.store, at=audit.at).void_keys
             says += ", which depends on this signature" if is_needed else ", which has a quorum without it"
             says += "; the key had already been stolen" if is_invalid else ""
         yield AuditRow(
@@ -244,7 +243,7 @@ def _list_statements(key: str, audit: AuditContext) -> Iterator[AuditRow]:
             cells={
                 "signer": statement.signer,
                 "what": statement_noun(statement),
-                "release": ceremony_state.release if ceremony_state else None,
+                "release": ceremony.release if ceremony else None,
                 "needed": is_needed,
                 "key": _fingerprint_of(key, audit),
             },

@@ -121,18 +121,16 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
         for stored in audit.store.scan(AuditIndexKey.DECISION)
         if audit.period.has(stored.entry.at)
     )
-    for ceremony_state in audit.load(entry.ceremony or "" for entry in decided):
-        attached = audit.attached(ceremony_state)
-        for logged, signed in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False):
+    for ceremony in audit.load(entry.ceremony or "" for entry in decided):
+        attached = audit.attached(ceremony)
+        for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):
             if not audit.period.has(logged.entry.at):
                 continue
             statement, is_approval = signed.decision, isinstance(signed.decision, Approval)
             verb, accepted = "approved" if is_approval else "rejected", attached.despite(statement)
             # A signer can claim any role in a decision, so report only the roles that the policy grants.
             roles = tuple(
-                sorted(
-                    statement.roles & ceremony_state.ceremony.policy.roles_held(statement.signer, signed.key)
-                )
+                sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))
             )
             reason = attached.reason(statement)
             named = [role for role in roles if role != EVERYONE]
@@ -143,11 +141,11 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             yield AuditRow(
                 at=logged.entry.at,
                 mark=Severity.WARNING if accepted else Severity.FACT,
-                says=f"{statement.signer} {verb} {request_text(ceremony_state.request)}{how}",
+                says=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
                 wrote=texts(reason),
                 cells={
-                    "release": ceremony_state.release,
-                    "action": str(ceremony_state.request.action),
+                    "release": ceremony.release,
+                    "action": str(ceremony.request.action),
                     "signer": statement.signer,
                     "decision": verb,
                     "roles": roles,

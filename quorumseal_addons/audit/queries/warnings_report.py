@@ -27,8 +27,8 @@ _BASELINE: Final = "baseline"
 
 def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approved request whose approvers accepted warnings, or may have accepted some."""
-    for ceremony_state in audit.load(_find_warned(audit)):
-        attached, approvals = audit.attached(ceremony_state), _approvals_of(ceremony_state)
+    for ceremony in audit.load(_find_warned(audit)):
+        attached, approvals = audit.attached(ceremony), _approvals_of(ceremony)
         shown, unknown = _read_findings(approvals, attached)
         if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
             continue  # Only a signer who rejected the request saw a warning.
@@ -42,11 +42,11 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))
         found = tuple(_quote(shared, "shown to") for shared in seen)
         row = describe_ceremony(
-            ceremony_state,
+            ceremony,
             audit,
-            _describe_accepted(ceremony_state, seen)
+            _describe_accepted(ceremony, seen)
             if seen
-            else f"{request_text(ceremony_state.request)} may have had warnings",
+            else f"{request_text(ceremony.request)} may have had warnings",
             seen[0].finding.mark if seen else Severity.UNKNOWN,
             warned=tuple(sorted(who)),
             despite=tuple(sorted({shared.finding.code for shared in seen})),
@@ -65,9 +65,9 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
     Passkey approvals are excluded, because a phone does not inspect files. Accepting a colleague's warning
     does not count as having found the problem.
     """
-    for ceremony_state in audit.load(_find_warned(audit)):
-        approvals = [decision for decision in _approvals_of(ceremony_state) if not decision.key.is_passkey]
-        shown, unknown = _read_findings(approvals, audit.attached(ceremony_state))
+    for ceremony in audit.load(_find_warned(audit)):
+        approvals = [decision for decision in _approvals_of(ceremony) if not decision.key.is_passkey]
+        shown, unknown = _read_findings(approvals, audit.attached(ceremony))
         agents = {decision.decision.signer for decision in approvals}
         differing = [
             shared
@@ -82,11 +82,11 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
         )
         found = tuple(_quote(shared, "reported only by") for shared in differing)
         verb = "had" if differing else "may have had"
-        who = _signers_text(sorted(agents), ceremony_state)
+        who = _signers_text(sorted(agents), ceremony)
         row = describe_ceremony(
-            ceremony_state,
+            ceremony,
             audit,
-            f"{who} {verb} different findings for {request_text(ceremony_state.request)}",
+            f"{who} {verb} different findings for {request_text(ceremony.request)}",
             Severity.WARNING if is_unexpected else Severity.UNKNOWN if unknown else Severity.FACT,
             differ=tuple(sorted({shared.finding.code for shared in differing})),
             found=found,
@@ -119,11 +119,9 @@ def _is_compared(finding: Finding) -> bool:
     return finding.code == _BASELINE or (finding.is_warning and is_own)
 
 
-def _approvals_of(ceremony_state: CeremonyState) -> list[SignedDecision]:
+def _approvals_of(ceremony: CeremonyState) -> list[SignedDecision]:
     """Return all approvals, including unneeded and superseded ones, because their findings still apply."""
-    return [
-        decision for decision in ceremony_state.ceremony.decisions if isinstance(decision.decision, Approval)
-    ]
+    return [decision for decision in ceremony.ceremony.decisions if isinstance(decision.decision, Approval)]
 
 
 def _read_findings(
@@ -135,7 +133,7 @@ def _read_findings(
     return [finding for finding in shared if finding.finding != MISSING_FINDINGS], unknown
 
 
-def _describe_accepted(ceremony_state: CeremonyState, seen: Iterable[SharedFinding]) -> str:
+def _describe_accepted(ceremony: CeremonyState, seen: Iterable[SharedFinding]) -> str:
     """Describe who accepted which warnings. Each signer is listed with only the warnings that they signed."""
     codes: dict[str, set[str]] = defaultdict(set)
     for shared in seen:
@@ -145,23 +143,18 @@ def _describe_accepted(ceremony_state: CeremonyState, seen: Iterable[SharedFindi
     for name in sorted(codes):
         alike[frozenset(codes[name])].append(name)
     (who, what), *others = (
-        (_signers_text(names, ceremony_state), warnings_text(group_codes))
-        for group_codes, names in alike.items()
+        (_signers_text(names, ceremony), warnings_text(group_codes)) for group_codes, names in alike.items()
     )
-    first = f"{who} approved {request_text(ceremony_state.request)}, accepting {what}"
+    first = f"{who} approved {request_text(ceremony.request)}, accepting {what}"
     return "; ".join([first, *(f"{who} accepted {what}" for who, what in others)])
 
 
-def _signers_text(names: Sequence[str], ceremony_state: CeremonyState) -> str:
+def _signers_text(names: Sequence[str], ceremony: CeremonyState) -> str:
     by_agent = {
-        decision.decision.signer for decision in _approvals_of(ceremony_state) if not decision.key.is_passkey
+        decision.decision.signer for decision in _approvals_of(ceremony) if not decision.key.is_passkey
     }
     how = {name: " (by passkey)" for name in names if name not in by_agent}
-    how |= {
-        signer.name: " (machine signer)"
-        for signer in ceremony_state.ceremony.policy.signers
-        if signer.machine
-    }
+    how |= {signer.name: " (machine signer)" for signer in ceremony.ceremony.policy.signers if signer.machine}
     return names_text((name + how.get(name, "") for name in names), limit=len(names))
 
 

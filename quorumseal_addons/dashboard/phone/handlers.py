@@ -65,29 +65,26 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         name: The approver, who must have an unblocked passkey for that origin.
     """
     with host.log() as (state, history):
-        ceremony_state = _find_ceremony(request, state, history)
+        ceremony = _find_ceremony(request, state, history)
         keys = (
-            key
-            for signer in ceremony_state.ceremony.policy.signers
-            if signer.name == name
-            for key in signer.keys
+            key for signer in ceremony.ceremony.policy.signers if signer.name == name for key in signer.keys
         )
         require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
-        ceremonies = ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version)
+        ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())
         record = next(record for record in records if record.digest == request)
-        signed = load_policy(history, ceremony_state.request.policy).signed
-        status = "open" if record.is_open else _final_status_of(ceremony_state, host, state, history)
-    attachments = host.attachments(digests_to_read([ceremony_state])) if record.is_open else {}
+        signed = load_policy(history, ceremony.request.policy).signed
+        status = "open" if record.is_open else _final_status_of(ceremony, host, state, history)
+    attachments = host.attachments(digests_to_read([ceremony])) if record.is_open else {}
     decisions = (
         read_body(logged.entry, Envelope).to_json()
-        for logged, decision in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False)
+        for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
         if not (isinstance(decision.decision, Approval) and decision.key.id in state.blocked)
     )
     return {
         "root": encode_base64(signed.roots[-1].payload),
         "policy": encode_base64(signed.policy.payload),
-        "request": read_body(ceremony_state.chain[0].entry, Envelope).to_json(),
+        "request": read_body(ceremony.chain[0].entry, Envelope).to_json(),
         "decisions": [*decisions],
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": status,
@@ -109,9 +106,9 @@ def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     with host.log() as (state, history):
         signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
         require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NOT_ASKED)
-        ceremony_state = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
-    if not ceremony_state.has_decision(digest_of(envelope.payload)):
-        require(ceremony_state.ending is None, "ceremony.ended", release=ceremony_state.release)
+        ceremony = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
+    if not ceremony.has_decision(digest_of(envelope.payload)):
+        require(ceremony.ending is None, "ceremony.ended", release=ceremony.release)
         host.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
     return {}
 
@@ -156,13 +153,9 @@ def _is_passkey_for(page: str, key: Key, state: LogState) -> bool:
     return key.is_passkey and key.application == page and key.id not in state.blocked
 
 
-def _final_status_of(
-    ceremony_state: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory
-) -> str:
-    if not ceremony_state.is_committed:
+def _final_status_of(ceremony: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+    if not ceremony.is_committed:
         return "ended"
-    if not ceremony_state.request.action.releases:
+    if not ceremony.request.action.releases:
         return "stopping"
-    return _STATUS_BY_VALIDITY.get(
-        validity_of(ceremony_state, state, history, at=host.now()).condition, "stopped"
-    )
+    return _STATUS_BY_VALIDITY.get(validity_of(ceremony, state, history, at=host.now()).condition, "stopped")

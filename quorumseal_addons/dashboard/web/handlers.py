@@ -98,11 +98,10 @@ class PageHandlers:
         record, state = self._record(), self._snapshot.state
         passkeys = {
             step.request: {
-                name: link for name in step.who if (link := find_passkey_link(name, ceremony_state, state))
+                name: link for name in step.who if (link := find_passkey_link(name, ceremony, state))
             }
             for step in record.next
-            if self._settings.behind_sign_in
-            and (ceremony_state := state.open_ceremonies.get(step.request or ""))
+            if self._settings.behind_sign_in and (ceremony := state.open_ceremonies.get(step.request or ""))
         }
         return self._page("release", page=ReleaseView(record), passkeys=passkeys)
 

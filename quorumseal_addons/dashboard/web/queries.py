@@ -85,8 +85,8 @@ class LogSnapshot:
         )
         unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
         requested = (
-            (ceremony_state.request.product, ceremony_state.request.version)
-            for ceremony_state in self.state.open_ceremonies.values()
+            (ceremony.request.product, ceremony.request.version)
+            for ceremony in self.state.open_ceremonies.values()
         )
         return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed))))
 

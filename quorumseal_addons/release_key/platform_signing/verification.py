@@ -27,7 +27,7 @@ from quorumseal_addons.release_key.platform_signing.statement import open_statem
 def verify_platform_signed_files(
     paths: Sequence[str],
     named: Sequence[str],
-    trust_context: TrustContext,
+    context: TrustContext,
     options: VerifyOptions,
     progress: Progress,
 ) -> VerificationResult:
@@ -37,18 +37,18 @@ def verify_platform_signed_files(
         paths: The files or directories to verify.
         named: Files to exclude from the verification, such as the trust file.
     """
-    with explaining(organisation=trust_context.trust.organisation):
+    with explaining(organisation=context.trust.organisation):
         statement = _find_statement(paths[0], options.bundle)
     bundle = options.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
-    verified = verify_hashed_files((), "", trust_context, replace(options, bundle=bundle), needs_files=False)
+    verified = verify_hashed_files((), "", context, replace(options, bundle=bundle), needs_files=False)
     request = verified.request
-    with explaining(organisation=trust_context.trust.organisation, document=statement, kind="a statement"):
+    with explaining(organisation=context.trust.organisation, document=statement, kind="a statement"):
         key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
         files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
         matched = match_files(replace(request, artifacts=shipped), files, renamed=options.renamed)
-        if trust_context.status is not None:
+        if context.status is not None:
             hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}
-            check_not_revoked(request, hashes, trust_context.status, options.at)
+            check_not_revoked(request, hashes, context.status, options.at)
     release = replace(verified.release, artifacts=matched)
     return replace(verified, files=files, release=release, copied_by=key.fingerprint)
 

@@ -164,17 +164,17 @@ class KeyShareHolder:
         if not timedelta(0) <= at - since <= MAX_NONCE_AGE:
             raise ThresholdKeyError("the nonces for this request have expired, or the clock has changed")
         _check_signers(request, record, state)
-        ceremony_state = load_ceremony(history, request.request)
+        ceremony = load_ceremony(history, request.request)
         if (
-            not ceremony_state.is_committed
-            or validity_of(ceremony_state, state, history, at=at).condition is not Validity.GOOD
+            not ceremony.is_committed
+            or validity_of(ceremony, state, history, at=at).condition is not Validity.GOOD
         ):
             raise ThresholdKeyError("the release is not valid according to this computer's copy of the log")
-        check_may_sign(record.public_key, ceremony_state.ceremony, state.policy)
+        check_may_sign(record.public_key, ceremony.ceremony, state.policy)
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ThresholdKeyError("the log has no recent witnessed status, so a revocation could be hidden")
-        messages = messages_of(state.root.organisation, ceremony_state.request, record.public_key)
+        messages = messages_of(state.root.organisation, ceremony.request, record.public_key)
         message = next((message for message in messages if digest_of(message) == request.message), None)
         if message is None:
             raise ThresholdKeyError("the message to sign does not belong to this release")
