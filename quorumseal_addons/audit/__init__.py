@@ -10,6 +10,6 @@ audit pack. ``log_verification`` replays the log from its first entry and detect
 then turns the verified log into tables.
 
 ``audit check`` and ``audit query`` print the results with ``screens``. ``audit export`` writes either an
-audit pack (``pack`` and ``pack_pages``), which is a directory that can be verified offline, or a stream of
-log entries for other programs (``jsonl_export``).
+audit pack (see ``pack``), which is a directory that can be verified offline, or a stream of log entries for
+other programs.
 """

@@ -20,9 +20,13 @@ from quorumseal_addons.audit.log_verification.consistency import (
     compare_copy,
     compare_document,
 )
-from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.context import (
+    AuditContext,
+    Period,
+    PeriodOptions,
+    add_period_options,
+)
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
-from quorumseal_addons.audit.log_verification.period import Period, PeriodOptions, add_period_options
 from quorumseal_addons.audit.log_verification.replay import Replay
 from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.audit.pack import read_manifest, read_pack

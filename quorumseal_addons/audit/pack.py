@@ -4,6 +4,8 @@
 An audit pack is a directory that contains the whole log and the reports for one period. The pack itself is
 not signed. Instead, its files are a deterministic function of its log, its attachments, and its manifest, so
 a pack is verified by regenerating it and comparing every byte.
+
+If the dashboard add-on is installed to render them, the pack also contains static web pages.
 """
 
 import hashlib
@@ -20,16 +22,15 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
+from quorumseal.record.record import ReleaseRecord
 from quorumseal.rules import index_keys
 from quorumseal.rules.publication import bundle_name, make_bundle
 from quorumseal.system.files import open_regular_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, read_transfer_file, write_transfer_file
-from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.log_verification.period import Period
+from quorumseal_addons.audit.log_verification.context import AuditContext, Period
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
-from quorumseal_addons.audit.pack_pages import PackPageWriter, find_page_writer
 from quorumseal_addons.audit.queries.catalog import QUERIES, SAMPLE
 from quorumseal_addons.audit.queries.releases_report import (
     describe_release,
@@ -39,10 +40,13 @@ from quorumseal_addons.audit.queries.releases_report import (
 )
 from quorumseal_addons.audit.queries.rows import AuditRow, write_csv
 from quorumseal_addons.audit.queries.summary import (
+    LIMITS,
     AuditSummary,
+    find_gaps,
     run_exception_queries,
     summarize,
     summary_json,
+    verdict_of,
 )
 
 MANIFEST: Final = "manifest.json"
@@ -76,6 +80,53 @@ class SizeOption:
     """The option that ``add_size_option`` adds."""
 
     size: int
+
+
+class PackPageWriter:
+    """Writes the web pages of an audit pack into one directory."""
+
+    def __init__(self, audit: AuditContext, directory: Path) -> None:
+        from quorumseal_addons.dashboard.static_export import AuditNote, PackPages
+
+        self._audit, self._directory, self._note = audit, directory, AuditNote
+        self._pages = PackPages(audit.state, audit.store)
+        directory.mkdir()
+
+    def add(self, record: ReleaseRecord) -> None:
+        """Write the page for one release."""
+        name, content = self._pages.draw_release(record)
+        (self._directory / name).write_bytes(content)
+
+    def finish(self, summary: AuditSummary) -> None:
+        """Write the summary page and all other remaining files, after the last release has been added."""
+        audit = self._audit
+        notes = {
+            QUERIES[name][0].heading: [
+                self._note(
+                    at=row.at,
+                    mark=row.mark,
+                    says=row.says,
+                    details=row.details,
+                    wrote=row.wrote,
+                    release=self._pages.find_row(str(row.cells.get("release", ""))),
+                )
+                for row in rows
+            ]
+            for name, rows in summary.exceptions.items()
+        }
+        verdict, gaps = verdict_of(summary, audit), find_gaps(audit)
+        for name, content in self._pages.draw_rest(
+            audit.period.text, verdict, notes, gaps=gaps, limits=LIMITS
+        ):
+            (self._directory / name).write_bytes(content)
+
+
+def find_page_writer(audit: AuditContext, directory: Path) -> PackPageWriter | None:
+    """Return a writer for a pack's web pages, or None if they cannot be rendered."""
+    try:
+        return PackPageWriter(audit, directory)
+    except ModuleNotFoundError:  # The dashboard add-on or its template library is not installed.
+        return None
 
 
 def add_size_option(parser: ArgumentParser) -> None:

@@ -17,7 +17,7 @@ from quorumseal.frozen import Frozen, format_timestamp
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
-from quorumseal_addons.dashboard.views.row import ReleaseRow
+from quorumseal_addons.dashboard.views.release_list import ReleaseRow
 
 STATIC: Final = Path(__file__).parent / "static"
 MAX_TEXT_CHARS: Final = 1000

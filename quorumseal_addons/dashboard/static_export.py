@@ -16,8 +16,7 @@ from quorumseal_addons.dashboard.rendering import STATIC, PageLayout, render
 from quorumseal_addons.dashboard.views.audit_notes import AuditNote as AuditNote
 from quorumseal_addons.dashboard.views.organization import OrganizationView
 from quorumseal_addons.dashboard.views.release import ReleaseView
-from quorumseal_addons.dashboard.views.row import ReleaseRow, row_of
-from quorumseal_addons.dashboard.views.totals import add_up
+from quorumseal_addons.dashboard.views.release_list import ReleaseRow, add_up, row_of
 
 
 class PackPages:

@@ -21,8 +21,11 @@ from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
-from quorumseal_addons.exports.openshift import write_openshift_policy
-from quorumseal_addons.exports.podman import PODMAN_REMARKS, write_podman_policy
+from quorumseal_addons.exports.podman_openshift import (
+    PODMAN_REMARKS,
+    write_openshift_policy,
+    write_podman_policy,
+)
 from quorumseal_addons.exports.requirements import SignatureRequirement, build_requirement
 from quorumseal_addons.images.reference import read_reference
 

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Support for container images as release artifacts.
 
-``registry`` is a client for OCI registries. It relies on ``reference`` to parse image references, on
-``credentials`` to find the user's login, and on ``ssrf_guard`` to block dangerous IP addresses. On top of
-the client, ``image`` reads an image's platforms and configuration, and ``referrers`` reads and writes the
-files that a registry stores alongside an image.
+``registry`` is a client for OCI registries. It relies on ``reference`` to parse image references, and on
+``credentials`` to find the user's login. On top of the client, ``image`` reads an image's platforms and
+configuration, and ``referrers`` reads and writes the files that a registry stores alongside an image.
 
 The package has three users. An agent runs ``lookup_worker`` as a child process to resolve a tag and describe
 the image to an approver. The coordinator runs ``service``, which uses ``publication`` to attach the bundle,

@@ -3,12 +3,18 @@
 
 The registry is not trusted. Content that is requested by digest is checked against that digest. Redirects
 are restricted to prevent server-side request forgery (SSRF), and do not forward credentials to other hosts.
+
+The client also refuses to contact certain IP addresses. An attacker who controls a registry's DNS name or its
+redirects could otherwise reach services on this computer, or a cloud metadata endpoint.
 """
 
 import hashlib
+import ipaddress
 import re
+import socket
 from base64 import b64encode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
@@ -39,7 +45,6 @@ from quorumseal.system.http_client import (
 )
 from quorumseal_addons.images.credentials import RegistryCredentials, find_credentials
 from quorumseal_addons.images.reference import ImageReference
-from quorumseal_addons.images.ssrf_guard import is_forbidden, is_own_address
 
 _TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
@@ -393,3 +398,29 @@ class Repository:
     def _check_digest(self, data: bytes, wanted: str) -> None:
         if wanted.startswith("sha256:") and digest_of(data) != wanted:
             raise ImageError("image.other_bytes", f"{self} sent content that does not match {wanted}")
+
+
+def is_own_address(address: str) -> bool:
+    """Return whether an IP address belongs to this computer."""
+    ip = _read_ip_address(address)
+    if ip.is_loopback or ip.is_unspecified:
+        return True
+    family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
+    # A computer can bind only to its own addresses, and binding a UDP socket sends no packets.
+    with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+        probe.bind((str(ip), 0))
+        return True
+    return False
+
+
+def is_forbidden(text: str) -> bool:
+    """Return whether an IP address is link-local, multicast, or one of this computer's own addresses."""
+    address = _read_ip_address(text)
+    return address.is_link_local or address.is_multicast or is_own_address(text)
+
+
+def _read_ip_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    """Parse an IP address, ignoring its zone ID. Convert an IPv4-mapped IPv6 address to IPv4."""
+    address = ipaddress.ip_address(text.partition("%")[0])
+    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
+    return mapped or address

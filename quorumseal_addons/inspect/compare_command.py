@@ -114,7 +114,7 @@ def _is_image(name: str) -> bool:
 
 def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
     from quorumseal_addons.images.reference import read_reference
-    from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+    from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
     from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 
     *before, new = (open_image(read_reference(name), None, until) for name in names)

@@ -15,8 +15,13 @@ from quorumseal.rules.renewal import find_backlog
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
-from quorumseal_addons.notifications.notification import Notification, everybody, members
-from quorumseal_addons.notifications.reminders import find_calendar, in_working_time
+from quorumseal_addons.notifications.notification import (
+    Notification,
+    everybody,
+    find_calendar,
+    in_working_time,
+    members,
+)
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """How many days before the policy expires the administrators are reminded."""

@@ -20,16 +20,17 @@ from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
-from quorumseal_addons.notifications.approvals import count_warnings, describe_approvals
-from quorumseal_addons.notifications.notification import AUDIT, Notification, everybody
-from quorumseal_addons.notifications.reminders import (
+from quorumseal_addons.notifications.notification import (
+    AUDIT,
+    Notification,
+    everybody,
     find_calendar,
     half_time,
     in_working_time,
     newest_of,
     reminder_times,
 )
-from quorumseal_addons.notifications.request_events import RequestEvents
+from quorumseal_addons.notifications.request_events import RequestEvents, count_warnings, describe_approvals
 
 PUBLISHED: Final = "published"
 MIN_PUBLISHED_TIME: Final = timedelta(seconds=10)

@@ -3,11 +3,11 @@
 
 Tools such as GPG, OpenSSH, and cosign expect a single signature. A release key provides that signature, but
 only for a release that has all of its required approvals. ``signing_conditions`` decides when the key may
-sign. ``signatures`` derives what is signed from the release request, in the formats that ``openpgp``,
-``openssh``, and ``attestations`` implement.
+sign. ``signatures`` derives what is signed from the release request, including attestations and the formats
+that ``openpgp`` and ``openssh`` implement.
 
 The key is kept on a computer called the signing host, which should be separate from the coordinator.
-``create_command`` sets up that host, and prints the ``verify_instructions`` for consumers. On the
+``create_command`` sets up that host, and prints the verification instructions for consumers. On the
 coordinator, ``service`` runs ``delivery``, which requests signatures over the ``signing_protocol`` and
 publishes them. On the signing host, ``sign_command`` passes each request to ``signing_host``. Neither side
 trusts the other: the host verifies the release, and the coordinator verifies the signatures.

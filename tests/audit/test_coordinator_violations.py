@@ -171,7 +171,7 @@ def test_each_breach_of_the_coordinator_is_named(
     answer = check(org)
     assert (answer.exit, bool(re.match(r"✗ acme's log shows \d rule violation", answer.out))) == (3, True)
     assert words in answer.text
-    assert [row["code"] for row in ask(org, "breaches")] == codes.split()
+    assert [row["code"] for row in ask(org, "violations")] == codes.split()
 
 
 def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
@@ -180,9 +180,9 @@ def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach()
     keys = keys_of("rita", org.state.policy, org.state.root)
     block = KeyBlock(signer="rita", signed_at=org.now, policy=request.policy, owner="rita", keys=keys)
     org.force("note", sign(block, "rita").to_json())
-    (breach,) = ask(org, "breaches")
-    assert breach["code"] == "left-open"
-    assert "left widget@1.0 open, although the request was invalid" in breach["says"]
+    (violation,) = ask(org, "violations")
+    assert violation["code"] == "left-open"
+    assert "left widget@1.0 open, although the request was invalid" in violation["says"]
 
 
 def test_a_flood_of_one_breach_hides_no_other() -> None:
@@ -190,7 +190,7 @@ def test_a_flood_of_one_breach_hides_no_other() -> None:
     for number in range(150):
         org.force("note", {"junk": number})
     park_veto(org)
-    *flood, last = ask(org, "breaches")
+    *flood, last = ask(org, "violations")
     assert (len(flood), last["code"]) == (100, "parked")
     assert "more of this kind" in flood[-1]["says"]
 
@@ -235,7 +235,7 @@ def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_l
             act_at_random(org, random)
         org.wait(0 * MINUTE)
     assert org.state.size > 50
-    assert ask(org, "breaches") == []
+    assert ask(org, "violations") == []
 
 
 def release_under_unreadable_settings(org: AuditHarness) -> None:
@@ -266,7 +266,7 @@ def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
     org = AuditHarness()
     story(org)
     answer = check(org)
-    assert (answer.exit != 0, ask(org, "breaches")) == (True, [])
+    assert (answer.exit != 0, ask(org, "violations")) == (True, [])
     assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
 
 
@@ -320,7 +320,7 @@ def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
     story: Callable[[AuditHarness], None], codes: list[str]
 ) -> None:
     story(org := AuditHarness())
-    assert [breach["code"] for breach in ask(org, "breaches")] == codes
+    assert [violation["code"] for violation in ask(org, "violations")] == codes
 
 
 def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
@@ -341,10 +341,10 @@ def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None
     org.change()
     resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
     rows = ask(org, "approvals")
-    assert ([row["renews"] for row in rows], ask(org, "breaches")) == ([None, original], [])
+    assert ([row["renews"] for row in rows], ask(org, "violations")) == ([None, original], [])
     assert rows[1]["says"].endswith("by renewing an earlier approval without a new review")
     false = approval("carol", resumed, org.now, "security", notes={"renews": original})
     org.force("statement", false.to_json(), resumed)
     force_commit(org, resumed)
-    (breach,) = ask(org, "breaches")
-    assert "The coordinator accepted carol's approval" in breach["says"]
+    (violation,) = ask(org, "violations")
+    assert "The coordinator accepted carol's approval" in violation["says"]

@@ -192,7 +192,7 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     shutil.rmtree("split-view-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
     packed = run("audit check split-view-pack --trust trust.json --json").json
-    assert (packed["pack_defects"], packed["counts"]["breaches"]) == ([], 1)
+    assert (packed["pack_defects"], packed["counts"]["violations"]) == ([], 1)
     assert "has signed two histories" in check(released(), "--against split-view-pack/forks.transfer").text
 
 
@@ -239,7 +239,7 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
     Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
     Path("true.json").write_bytes(org.status_file())
     found = [
-        check(org, f"--against {name}.json --json").json["to_explain"]["breaches"]
+        check(org, f"--against {name}.json --json").json["to_explain"]["violations"]
         for name in ("old", "true", "stale")
     ]
     assert [len(rows) for rows in found] == [0, 0, 1]
@@ -263,7 +263,7 @@ def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer(
         (9, "note", None, None),
     ]
     assert lines[0]["entry"].encode() == org.store.entries[4].entry.data
-    assert len(ask(org, "breaches")) == 1
+    assert len(ask(org, "violations")) == 1
 
 
 def test_a_log_in_many_pages_is_the_same_log() -> None:

@@ -17,8 +17,8 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal_addons.dashboard import service
 from quorumseal_addons.dashboard.settings import DashboardSettings, read_dashboard_settings
 from quorumseal_addons.dashboard.web import server
+from quorumseal_addons.dashboard.web.app import HEADERS
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
-from quorumseal_addons.dashboard.web.security_middleware import HEADERS
 from tests.dashboard.harness import DashboardHarness, FakeHost
 
 PROXY = 'url = "https://audit.acme.example"\n'

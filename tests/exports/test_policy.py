@@ -12,8 +12,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.quorum import fill_seats
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
-from quorumseal_addons.exports.openshift import write_openshift_policy
-from quorumseal_addons.exports.podman import write_podman_policy
+from quorumseal_addons.exports.podman_openshift import write_openshift_policy, write_podman_policy
 from quorumseal_addons.exports.requirements import SignatureRequirement, build_requirement
 from tests.harness.agents import open_laptops
 from tests.harness.cli_org import CliOrg

@@ -3,7 +3,7 @@
 
 import pytest
 
-from quorumseal_addons.images.ssrf_guard import is_forbidden
+from quorumseal_addons.images.registry import is_forbidden
 
 
 @pytest.mark.parametrize(

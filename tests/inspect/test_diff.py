@@ -20,9 +20,8 @@ from quorumseal.terminal.layout import OutputStyle, columns
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.diff import packages
 from quorumseal_addons.inspect.diff.html import draw_page
-from quorumseal_addons.inspect.diff.lines import compare_texts
 from quorumseal_addons.inspect.diff.model import ChangedFile, ReleaseDiff
-from quorumseal_addons.inspect.diff.packages import read_files
+from quorumseal_addons.inspect.diff.packages import compare_texts, read_files
 from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
 from tests.inspect.archives import deb, entry, image, tar, tgz, with_field, zipped
 

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
-from quorumseal_addons.inspect.contents.inventory_encoding import (
+from quorumseal_addons.inspect.contents.inventory_storage import (
     MAX_ENCODED_BYTES,
     read_inventory_bytes,
     write_inventory,

@@ -13,7 +13,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 from tests.harness.documents import START
 from tests.images.fake_registry import FakeRegistry, Reply, small_registry

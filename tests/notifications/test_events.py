@@ -11,7 +11,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import BusinessCalendar
 from quorumseal.rules.notes import Extension, Reminder, Report
-from quorumseal_addons.notifications.reminders import reminder_times
+from quorumseal_addons.notifications.notification import reminder_times
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS
 from tests.harness.keys import key

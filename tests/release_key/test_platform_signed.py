@@ -26,7 +26,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.keys.sources import create_key_file
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal_addons.release_key.platform_signing import archive, script, unpacker
+from quorumseal_addons.release_key.platform_signing import archive, signing, unpacker
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
 from quorumseal_addons.release_key.platform_signing.statement import write_statement
 from quorumseal_addons.release_key.signing_host import create_host_state, open_sign_request
@@ -334,7 +334,7 @@ def test_a_script_that_cannot_be_started_is_said(site: Site) -> None:
 
 @pytest.mark.slow
 def test_a_script_that_hangs_is_ended_with_its_children(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(script, "MAX_SECONDS", 1.0)
+    monkeypatch.setattr(signing, "MAX_SECONDS", 1.0)
     site.write_script("exec 9>held; flock 9; sleep 9999 & wait")
     assert "took over 1 seconds" in str(site.refuse(site.pack(site.release()), started=True))
     with Path("held").open() as held:

@@ -12,8 +12,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal_addons.release_key.attestations import RELEASED_FILES, RELEASED_IMAGE
-from quorumseal_addons.release_key.signatures import messages_of
+from quorumseal_addons.release_key.signatures import RELEASED_FILES, RELEASED_IMAGE, messages_of
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import MINUTE, need, revoked_keys, subject
 from tests.harness.grpc_org import error_of

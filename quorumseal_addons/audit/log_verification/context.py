@@ -1,14 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The input to every audit query: a verified log, the audit period, and the available attachments."""
+"""The input to every audit query: a verified log, the audit period, and the available attachments.
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from datetime import datetime
+The period only filters results; the whole log is always verified. The Merkle trees of the replayed logs are
+built on demand, for inclusion proofs and split-view proofs.
+"""
+
+import re
+from argparse import ArgumentParser, ArgumentTypeError
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from itertools import islice
 from typing import Final, TypeAlias
 
 from quorumseal.governance.policy_config import witness_owner
 from quorumseal.kernel.signers import Key
+from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
@@ -17,12 +28,122 @@ from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.policy_settings import agent_keys_of
+from quorumseal.terminal.times import time_text
 from quorumseal.wire.transfer_files import SplitViewProof
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
-from quorumseal_addons.audit.log_verification.period import Period
-from quorumseal_addons.audit.log_verification.replay import Replay
+from quorumseal_addons.audit.log_verification.replay import Replay, SignedLog
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
-from quorumseal_addons.audit.log_verification.trees import MerkleTreeCache
+
+_MONTH: Final = r"2\d{3}-\d\d"
+_DAY: Final = rf"{_MONTH}-\d\d"
+_INSTANT: Final = rf"{_DAY}T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)"
+
+
+class Period(JsonObject):
+    """A time range that includes ``since`` and excludes ``until``. A bound of None means no limit."""
+
+    since: datetime | None = None
+    until: datetime | None = None
+
+    def has(self, at: datetime) -> bool:
+        """Return whether a point in time is within the period."""
+        return (self.since is None or self.since <= at) and (self.until is None or at < self.until)
+
+    def contains(self, other: "Period") -> bool:
+        """Return whether another period is entirely within this period."""
+        starts_within = self.since is None or (other.since is not None and self.since <= other.since)
+        return starts_within and (
+            self.until is None or (other.until is not None and other.until <= self.until)
+        )
+
+    def overlaps(self, start: datetime, end: datetime | None) -> bool:
+        """Return whether a time range overlaps the period. An ``end`` of None means that it is ongoing."""
+        has_begun = self.until is None or start < self.until
+        return has_begun and (self.since is None or end is None or self.since < end)
+
+    @property
+    def text(self) -> str:
+        """The period as a phrase for messages, such as ``since the initial setup``."""
+        since = "the initial setup" if self.since is None else time_text(self.since)
+        return f"since {since}" if self.until is None else f"from {since} to {time_text(self.until)}"
+
+
+class PeriodOptions:
+    """The options that ``add_period_options`` adds."""
+
+    since: datetime | None
+    until: datetime | None
+
+
+def add_period_options(parser: ArgumentParser) -> None:
+    """Add the ``--since`` and ``--until`` options to a command."""
+    about = "month, day, or time to include, such as 2027-01 or 2027-01-31 (UTC)"
+    parser.add_argument("--since", type=read_start, metavar="DATE", help=f"the first {about}")
+    parser.add_argument("--until", type=read_end, metavar="DATE", help=f"the last {about}")
+
+
+def read_start(text: str) -> datetime:
+    """Parse a month, day, or time, and return the moment at which it starts."""
+    return _read_span(text)[0]
+
+
+def read_end(text: str) -> datetime:
+    """Parse a month, day, or time, and return its end, so that a period includes the whole month or day."""
+    return _read_span(text)[1]
+
+
+def _read_span(text: str) -> tuple[datetime, datetime]:
+    with suppress(ValueError):
+        if re.fullmatch(_MONTH, text, re.ASCII):
+            first = datetime.fromisoformat(f"{text}-01T00:00Z")
+            return first, (first + timedelta(days=31)).replace(day=1)
+        if re.fullmatch(_DAY, text, re.ASCII):
+            first = datetime.fromisoformat(f"{text}T00:00Z")
+            return first, first + timedelta(days=1)
+        if re.fullmatch(_INSTANT, text, re.ASCII):
+            instant = truncate_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
+            return instant, instant
+    raise ArgumentTypeError("expected a month, day, or time: 2027-01, 2027-01-04, or 2027-01-04T09:00Z")
+
+
+class MerkleTree:
+    """The complete Merkle tree of one log, which uses about 64 bytes of memory per entry."""
+
+    def __init__(self, replay: Replay, log: SignedLog) -> None:
+        self._levels: dict[int, bytearray] = defaultdict(bytearray)
+        edge = Frontier()
+        for data in replay.store.entries(log.first, log.first + log.size):
+            edge, nodes = edge.extend([leaf_hash(data)])
+            for node in nodes:
+                self._levels[node.level] += node.hash
+
+    def node(self, level: int, index: int) -> bytes:
+        """Return the hash of a node. Level 0 contains the leaves."""
+        return bytes(self._levels[level][index * HASH_SIZE : (index + 1) * HASH_SIZE])
+
+    def frontier(self, size: int) -> Frontier:
+        """Return the roots of the complete subtrees that together cover the first ``size`` entries."""
+        return Frontier(size, tuple(self.node(*node) for node in frontier_nodes(size)))
+
+
+class MerkleTreeCache:
+    """Caches one Merkle tree for each log, keyed by the position of the log's first entry."""
+
+    def __init__(self, replay: Replay) -> None:
+        self._replay, self._built = replay, dict[int, MerkleTree]()
+
+    def of(self, first: int) -> MerkleTree:
+        """Return the tree of the log that starts at position ``first``."""
+        if first not in self._built:
+            self._built[first] = MerkleTree(
+                self._replay, next(log for log in self._replay.logs if log.first == first)
+            )
+        return self._built[first]
+
+    def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
+        """Return the inclusion proof for an entry, in the log that starts at position ``first``."""
+        return prove_inclusion(index, size, self.of(first).node)
+
 
 Fetcher: TypeAlias = Callable[[Collection[str]], Mapping[str, Attachment]]
 _TEXTS_AT_ONCE: Final = 200

@@ -48,7 +48,7 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
               "name machine roles root until last_signed"),
         organization_report.list_people,
     ),
-    "breaches": (
+    "violations": (
         AuditQuery("Rule violations by the coordinator", "rule violation", "rule violations", "code position",
               "Rule violations by the coordinator"),
         exceptions.list_violations,

@@ -70,7 +70,7 @@ def find_gaps(audit: AuditContext) -> list[str]:
 
 def verdict_of(summary: AuditSummary, audit: AuditContext) -> tuple[Severity, str]:
     """Return the severity and text of the one-line result of an audit."""
-    violations, name = len(summary.exceptions["breaches"]), audit.state.root.organisation
+    violations, name = len(summary.exceptions["violations"]), audit.state.root.organisation
     exceptions = count_text(summary.count - violations, "exception")
     if violations:
         found = f"{count_text(violations, 'rule violation')} by the coordinator"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Converts release records and policies into the values that the templates display.
 
-``row`` summarizes a release for a list, and ``totals`` computes the statistics and the chart above that
-list. ``release`` prepares the page of a single release, ``organization`` the page of people and rules, and
-``audit_notes`` the exceptions on the audit page. None of these modules reads the clock or any file.
+``release_list`` summarizes each release as a row in a list, and computes the statistics and the chart above
+that list. ``release`` prepares the page of a single release, ``organization`` the page of people and rules,
+and ``audit_notes`` the exceptions on the audit page. None of these modules reads the clock or any file.
 """

@@ -16,7 +16,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import exceptions_of
-from quorumseal_addons.dashboard.views.row import ReleaseRow, row_of, signers_of
+from quorumseal_addons.dashboard.views.release_list import ReleaseRow, row_of, signers_of
 
 _HEADINGS: Final = (
     "Break-glass releases",

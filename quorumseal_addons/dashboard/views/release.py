@@ -13,7 +13,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import TimelineEvent
 from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
-from quorumseal_addons.dashboard.views.row import badge_of, is_routine
+from quorumseal_addons.dashboard.views.release_list import badge_of, is_routine
 
 MAX_EVENTS: Final = 100
 """Limits the timeline, so that a signer cannot make the page too large to display by adding events."""

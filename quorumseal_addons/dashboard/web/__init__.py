@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The dashboard's HTTP server and request handling.
 
-``server`` runs uvicorn with limits on connections. ``app`` builds the Starlette application and wraps it in
-``security_middleware``, which rejects unexpected hosts, paths, and methods. ``page_routes`` maps each URL to
-a method in ``handlers``, which reads the log through ``queries`` and runs in a thread of ``render_pool``.
+``server`` runs uvicorn with limits on connections. ``app`` builds the Starlette application and wraps it in a
+middleware that rejects unexpected hosts, paths, and methods. The application maps each URL to a method in
+``handlers``, which reads the log through ``queries`` and runs in a thread of ``render_pool``.
 
 The dashboard runs inside the coordinator's process, so each of these layers limits the resources that a
 visitor can use.

@@ -23,8 +23,7 @@ from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.views.audit_notes import AuditNote, note_exceptions
 from quorumseal_addons.dashboard.views.organization import OrganizationView, note_policies
 from quorumseal_addons.dashboard.views.release import ReleaseView
-from quorumseal_addons.dashboard.views.row import ReleaseRow, row_of, waiting_rows
-from quorumseal_addons.dashboard.views.totals import add_up
+from quorumseal_addons.dashboard.views.release_list import ReleaseRow, add_up, row_of, waiting_rows
 from quorumseal_addons.dashboard.web.queries import MAX_RELEASES, NOT_FOUND, LogSnapshot, Month
 
 TOO_LARGE: Final = "dashboard.too_large"

@@ -5,7 +5,7 @@
 both into an ``inventory``, which describes the files inside an artifact, and runs the rules in ``changes`` on
 the two inventories. ``registry_images`` does the same for container images that must first be downloaded.
 
-``inventory_encoding`` serializes an inventory, so that it can leave the sandbox and be stored in the
-``inventory_cache``. With the cache, a later review does not need the files of the previous release.
-``source_files`` compares an artifact with its Git repository, to find files that only the artifact has.
+``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
+the cache, a later review does not need the files of the previous release. ``source_files`` compares an
+artifact with its Git repository, to find files that only the artifact has.
 """

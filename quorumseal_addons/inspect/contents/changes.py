@@ -197,7 +197,7 @@ def _find_changed_hooks(both: _Comparison) -> Iterator[Finding]:
 def _describe_new_hook(new: ExecutionHook) -> Finding:
     if new.is_on_request:
         return warning("plug-in", f"New code that can run {new.when}")
-    code = "install-script" if "install" in new.when else "autostart"
+    code = "install-script" if new.is_install_script else "autostart"
     return critical(code, f"New code that runs automatically {new.when}")
 
 

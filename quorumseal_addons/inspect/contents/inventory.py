@@ -75,7 +75,7 @@ class Inventory(Frozen):
     top_directory: str = ""
     """The directory that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)
-    """The text of the files that control what runs or is downloaded (see ``formats.install_metadata``)."""
+    """The text of the files that control what runs or is downloaded (see ``formats.file_collector``)."""
     addresses: frozenset[str] = frozenset()
     """The host names of the URLs in the artifact's code."""
     abilities: frozenset[str] = frozenset()

@@ -30,7 +30,7 @@ from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import ImageReference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
-from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import critical, label_finding, warning
 from quorumseal_addons.inspect.formats.container_image import blob_name

@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.record.findings import Finding
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
-from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import NOT_ASSESSED, fact, label_finding, warning
 

@@ -16,7 +16,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.system.files import open_regular_file
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
-from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
+from quorumseal_addons.inspect.contents.inventory_storage import read_inventory_bytes, write_inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
 from quorumseal_addons.inspect.findings import critical, read_answer, write_answer
 from quorumseal_addons.inspect.formats.artifact import load_decoders, read_artifact

@@ -4,8 +4,8 @@
 The diff is computed from the packages themselves, so it shows what users will install even if the source
 repository shows something else.
 
-``packages`` finds the files that differ and reads their contents, ``lines`` compares their text, and
-``warning_locations`` attaches each warning to the files and lines that caused it. The result is a
-``ReleaseDiff`` (see ``model``), which ``screen`` renders for the terminal and ``html`` renders as a web page.
-``worker`` is the child process that does all of this for an agent during a review.
+``packages`` finds the files that differ and compares their text, and ``warning_locations`` attaches each
+warning to the files and lines that caused it. The result is a ``ReleaseDiff`` (see ``model``), which
+``screen`` renders for the terminal and ``html`` renders as a web page. ``worker`` is the child process that
+does all of this for an agent during a review.
 """

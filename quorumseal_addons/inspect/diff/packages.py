@@ -4,10 +4,16 @@
 The inventories show which files differ. Each package is then read a second time, in the sandbox, to get the
 contents of those files. The size of a diff is limited, and an attacker could try to push a change beyond the
 limits. A file that is left out is therefore always listed or counted.
+
+Texts are compared line by line. The resulting diff is not always minimal, but it is complete: every line that
+differs is part of it.
 """
 
 import json
+import re
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from difflib import Match, SequenceMatcher
 from pathlib import Path
 from typing import Final
 
@@ -26,11 +32,16 @@ from quorumseal_addons.inspect.contents.sandboxed_reader import (
     read_inventory,
 )
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
-from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
-from quorumseal_addons.inspect.diff.model import MAX_LINE_CHARS, ChangedFile, ChangeKind, ReleaseDiff
+from quorumseal_addons.inspect.diff.model import (
+    MAX_LINE_CHARS,
+    ChangedFile,
+    ChangeKind,
+    DiffLine,
+    ReleaseDiff,
+)
 from quorumseal_addons.inspect.diff.warning_locations import HIDDEN_CHARACTERS, WarningLocations
 from quorumseal_addons.inspect.findings import critical, label_finding, warning
-from quorumseal_addons.inspect.formats.install_metadata import is_install_metadata
+from quorumseal_addons.inspect.formats.file_collector import is_install_metadata
 from quorumseal_addons.inspect.formats.source_code import is_code, is_test
 from quorumseal_addons.inspect.installers.containers import list_all_settings
 from quorumseal_addons.inspect.sandbox import list_sandbox_findings
@@ -290,3 +301,56 @@ def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:
         is_test(file.name) or not is_code(file.name),
     )
     return not file.lacks_source, file.mark.rank, kinds, file.name
+
+
+MAX_LINES: Final = 30_000
+"""The most lines that are compared in one file. The search for matching lines can take quadratic time."""
+_MAX_SECONDS: Final = 2.0
+_CONTEXT_LINES: Final = 3
+_BEGINNING_CHARS: Final = 120
+_LINE: Final = re.compile(r".*\n|.+")
+"""Only a line feed ends a line. Other separators stay within the line, where they are shown escaped."""
+
+
+class _Matcher(SequenceMatcher[str]):
+    """A ``SequenceMatcher`` with a deadline, because a crafted text could take hours to compare.
+
+    After the deadline, all lines that have not been matched yet are reported as replaced.
+    """
+
+    def __init__(self, old: list[str], new: list[str], until: float) -> None:
+        super().__init__(None, old, new)
+        self._until = min(until, time.monotonic() + _MAX_SECONDS)
+
+    def find_longest_match(
+        self, alo: int = 0, ahi: int | None = None, blo: int = 0, bhi: int | None = None
+    ) -> Match:
+        is_late = time.monotonic() > self._until
+        return Match(alo, blo, 0) if is_late else super().find_longest_match(alo, ahi, blo, bhi)
+
+
+def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
+    """Return the hunks of a diff, each with a few unchanged lines of context."""
+    before, after = (_LINE.findall(data.decode("utf-8", "surrogateescape")) for data in (old, new))
+    return tuple(
+        tuple(line for step in hunk for line in _lines_of(before, after, *step))
+        for hunk in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES)
+    )
+
+
+def _lines_of(
+    before: list[str], after: list[str], kind: str, old_start: int, old_end: int, start: int, end: int
+) -> Iterator[DiffLine]:
+    if kind != "equal":
+        yield from (_line("-", start + 1, text) for text in before[old_start:old_end])
+    for number in range(start, end):
+        yield _line(" " if kind == "equal" else "+", number + 1, after[number])
+
+
+def _line(sign: str, number: int, text: str) -> DiffLine:
+    is_long = len(text) > MAX_LINE_CHARS
+    return (
+        DiffLine(sign, number, text[:_BEGINNING_CHARS], len(text))
+        if is_long
+        else DiffLine(sign, number, text)
+    )

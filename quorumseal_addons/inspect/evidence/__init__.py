@@ -7,9 +7,9 @@ build provenance whose signature has been verified.
 ``evaluation`` is the entry point. In a sandboxed process, ``files`` turns each file into an
 ``EvidenceReport`` (see ``report``). XML is parsed by ``junit``. JSON is parsed by ``json_reader``, unwrapped
 by ``attestations`` if it is an in-toto statement, and passed by ``format_detection`` to
-``vulnerability_scans``, ``sbom``, or ``openvex``. ``checks`` decides from the reports whether the ``tests``
-and ``vulnerabilities`` checks pass, and ``report_findings`` turns the results into findings.
+``vulnerability_scans`` or ``sbom``. ``checks`` decides from the reports whether the ``tests`` and
+``vulnerabilities`` checks pass, and ``report_findings`` turns the results into findings.
 
-Signatures are verified outside the sandbox. ``provenance`` verifies a Sigstore attestation, and
-``provenance_coverage`` requires a verified build for every artifact of the release.
+Signatures are verified outside the sandbox. ``provenance`` verifies a Sigstore attestation, and requires a
+verified build for every artifact of the release.
 """

@@ -56,7 +56,7 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
         CHECKS - {PROVENANCE}
     )
     if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
-        from quorumseal_addons.inspect.evidence.provenance_coverage import evaluate_provenance
+        from quorumseal_addons.inspect.evidence.provenance import evaluate_provenance
 
         findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
         if findings[-1].mark is Severity.PROVED and all(

@@ -5,10 +5,14 @@ from collections.abc import Callable
 from typing import Final
 
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError
-from quorumseal_addons.inspect.evidence.openvex import read_openvex
 from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport
 from quorumseal_addons.inspect.evidence.sbom import read_cyclonedx, read_npm_lock, read_spdx
-from quorumseal_addons.inspect.evidence.vulnerability_scans import read_grype, read_sarif, read_trivy
+from quorumseal_addons.inspect.evidence.vulnerability_scans import (
+    read_grype,
+    read_openvex,
+    read_sarif,
+    read_trivy,
+)
 
 UNSUPPORTED_REPORT: Final = EvidenceReport(topic=EvidenceKind.OTHER, text="unsupported format")
 

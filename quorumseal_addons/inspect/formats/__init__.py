@@ -8,6 +8,6 @@ format on which installers agree, and reject everything else (ADR 31). They neve
 ``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, ``debian_package``, or
 ``container_image``, which uses ``image_layers`` to stack the layers of an image. Every reader gets its data
 through ``decompression``, which limits size and time, and passes each file to a ``FileCollector``. The
-collector hashes the file, keeps its text if ``install_metadata`` selects it, and scans it with
-``source_code`` if it is code. Finally, ``installed_names`` determines the names that are compared.
+collector hashes the file, keeps its text if it is installation metadata, and scans it with ``source_code`` if
+it is code. Finally, ``installed_names`` determines the names that are compared.
 """

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Collects the files that an archive reader finds, and applies the checks that all archive formats share."""
+"""Collects the files that an archive reader finds, and applies the checks that all archive formats share.
+
+The collector retains the text of installation metadata, which are the files that control what runs
+automatically or what is downloaded. Examples are package.json, setup.py, and cron jobs.
+"""
 
 import hashlib
 import re
@@ -13,8 +17,34 @@ from quorumseal_addons.inspect.formats.decompression import (
     ResourceBudget,
     UnreadableArtifactError,
 )
-from quorumseal_addons.inspect.formats.install_metadata import is_install_metadata
 from quorumseal_addons.inspect.formats.source_code import MAX_ADDRESSES, CodeFacts, is_code, is_test
+from quorumseal_addons.inspect.installers.linux_system import find_trigger
+
+_METADATA_FILE: Final = re.compile(
+    r"""
+    (?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/(?:package\.json|binding\.gyp)  # npm runs their scripts
+    | (?:[^/]+/)?(?:package\.json|binding\.gyp|package-lock\.json|npm-shrinkwrap\.json)
+    | (?:[^/]+/)?(?:setup\.py|setup\.cfg|pyproject\.toml|PKG-INFO|Cargo\.toml|composer\.json)
+    | [^/]+\.(?:dist-info|egg-info)/(?:METADATA|entry_points\.txt|requires\.txt)
+    | (?:.*/)?(?:[^/]+\.(?:pth|start)|(?:site|user)customize(?:/__init__)?\.py)
+    | (?i:META-INF/MANIFEST\.MF)
+    | META-INF/(?:services/.+|spring.*|maven/.+/pom\.xml)
+    | DEBIAN/(?:control|config|triggers|conffiles|(?:pre|post)(?:inst|rm))
+    """,
+    re.VERBOSE,
+)
+
+
+def is_install_metadata(name: str, *, in_system: bool) -> bool:
+    """Return whether an installer or the operating system acts on the named file automatically.
+
+    If ``in_system`` is true, the name is a path in a Debian package or an image. Only the files that dpkg or
+    the operating system acts on count there, and not those of package managers such as npm.
+    """
+    if in_system:
+        return name.startswith("DEBIAN/") or find_trigger(name) != ""
+    return _METADATA_FILE.fullmatch(name) is not None or find_trigger(name) != ""
+
 
 _HEAD_BYTES: Final = 80
 _HARD_LINK: Final = ", hard link"

@@ -7,7 +7,11 @@ from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory, has_contents
 from quorumseal_addons.inspect.installers.execution_hooks import ExecutionHook
-from quorumseal_addons.inspect.installers.linux_system import ON_REQUEST, find_trigger
+from quorumseal_addons.inspect.installers.linux_system import (
+    ON_REQUEST,
+    WITH_EVERY_INSTALLATION,
+    find_trigger,
+)
 
 _SCRIPTS: Final = ("preinst", "postinst", "prerm", "postrm", "config")
 _VALUE: Final = r"(.*(?:\n[ \t].*)*)"
@@ -23,7 +27,7 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
     for name in _SCRIPTS:
         if (text := inventory.texts.get(f"DEBIAN/{name}")) is not None:
             when = "as root when the package is installed or removed"
-            yield ExecutionHook(place=name, when=when, script=text)
+            yield ExecutionHook(place=name, when=when, is_install_script=True, script=text)
     if inventory.format is ArchiveFormat.DEBIAN:
         yield from find_system_hooks(inventory, inventory.texts.get("DEBIAN/postinst", ""))
 
@@ -44,7 +48,10 @@ def find_system_hooks(inventory: Inventory, postinst: str = "") -> Iterator[Exec
             waits = when == ON_REQUEST and service is not None and service[0] not in words
             text = inventory.texts.get(name, file.link)
             script = "" if "\0" in text else text  # A binary has no lines that could be compared.
-            yield ExecutionHook(place=name, when=when, script=script, is_on_request=waits)
+            at_install = when == WITH_EVERY_INSTALLATION
+            yield ExecutionHook(
+                place=name, when=when, is_install_script=at_install, script=script, is_on_request=waits
+            )
 
 
 def find_dependencies(inventory: Inventory) -> dict[str, str]:

@@ -26,8 +26,10 @@ class ExecutionHook(Frozen):
     place: str
     """The file or setting that declares the hook. This name identifies the hook across releases."""
     when: str
-    """A phrase that completes "New code that runs ..." in a finding. If it contains "install", a new hook is
-    reported with the code ``install-script`` instead of ``autostart``."""
+    """A phrase that completes "New code that runs ..." in a finding."""
+    is_install_script: bool = False
+    """Whether the hook runs when a package is installed. Unless ``is_on_request`` is set, a new hook is
+    reported with the code ``install-script`` if it does, and with the code ``autostart`` otherwise."""
     command: str = ""
     """The command that the hook runs, as written in the artifact."""
     script: str = ""

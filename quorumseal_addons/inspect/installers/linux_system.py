@@ -14,6 +14,7 @@ def _compile(places: Mapping[str, str]) -> dict[str, re.Pattern[str]]:
 
 
 ON_REQUEST: Final = "as a system service"
+WITH_EVERY_INSTALLATION: Final = "whenever packages are installed"
 _IN_CONTAINERS: Final = _compile(
     {
         "inside every program that starts": r"etc/ld\.so\.(preload|conf(\.d/.+)?)$",
@@ -53,7 +54,7 @@ _ON_FULL_SYSTEMS: Final = _compile(
         "when a device is connected": r"(etc|(usr/)?lib)/udev/rules\.d/",
         "when the network changes": r"""
             etc/(network/i|dhcp/.*hooks|ppp/ip-|resolvconf/) | (etc|usr/lib)/NetworkManager/dispatcher\.d/""",
-        "whenever packages are installed": r"""
+        WITH_EVERY_INSTALLATION: r"""
             etc/(apt/|needrestart/|dpkg/dpkg\.cfg|yum|dnf) | usr/share/(keyrings|libalpm)/""",
         "as root whenever logs are rotated": r"etc/logrotate\.d/",
     }

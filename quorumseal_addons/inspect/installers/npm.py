@@ -5,6 +5,7 @@ import json
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from functools import partial
 from posixpath import normpath
 from typing import Final
 
@@ -17,6 +18,7 @@ from quorumseal_addons.inspect.installers.execution_hooks import (
 )
 
 _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
+_install_hook: Final = partial(ExecutionHook, when=AT_INSTALLATION, is_install_script=True)
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _DEPENDENCY_KEYS: Final = ("peerDependencies", "dependencies", "optionalDependencies")
 _ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
@@ -59,15 +61,12 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
         for name in _INSTALL_SCRIPTS:
             if command := scripts.get(name):
                 others = "\n".join(_find_called_scripts(str(command), scripts))
-                yield ExecutionHook(
-                    place=directory + name, when=AT_INSTALLATION, command=str(command), script=others
-                )
+                yield _install_hook(place=directory + name, command=str(command), script=others)
         if f"{directory}binding.gyp" in inventory.files:
             # npm runs node-gyp by default unless the package has a non-empty install or preinstall script.
             is_called = scripts.get("preinstall") or scripts.get("install")
-            yield ExecutionHook(
+            yield _install_hook(
                 place=f"{directory}binding.gyp",
-                when=AT_INSTALLATION,
                 command="" if is_called else "node-gyp rebuild",
                 script=inventory.texts.get(f"{directory}binding.gyp", ""),  # This file can contain commands.
             )

@@ -4,6 +4,7 @@
 import re
 import tomllib
 from collections.abc import Iterator
+from functools import partial
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
@@ -17,6 +18,7 @@ _IMPORT_LINE: Final = re.compile(r"^import[ \t]", re.MULTILINE)
 _METADATA: Final = re.compile(r"(?:[^/]+\.dist-info/)?(?:METADATA|PKG-INFO)")
 _MAX_TOML_CHARS: Final = 30_000  # tomllib can take quadratic time on malicious input.
 _FROM_SOURCE: Final = "when the package is installed from source"
+_source_install_hook: Final = partial(ExecutionHook, when=_FROM_SOURCE, is_install_script=True)
 _BUILD_HOOK: Final = re.compile(
     r"tool\.(?:setuptools\.cmdclass|hatch\..*hooks\.custom|pdm\.build\.custom-hook|poetry\.build)"
 )
@@ -56,10 +58,10 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
             yield ExecutionHook(place=name, when="whenever Python starts", command=text.strip())
     if (source := inventory.texts.get("setup.py")) is not None:
         script = "\n".join(sorted(filter(None, map("".join, _RISKY.findall(source)))))
-        yield ExecutionHook(place="setup.py", when=_FROM_SOURCE, script=script)
+        yield _source_install_hook(place="setup.py", script=script)
     yield from _find_build_hooks(inventory)
     if settings := "\n".join(_list_build_settings(inventory)):
-        yield ExecutionHook(place="build settings", when=_FROM_SOURCE, script=settings, is_on_request=True)
+        yield _source_install_hook(place="build settings", script=settings, is_on_request=True)
     for group, name, target in _entry_points(inventory):
         if group not in ("console_scripts", "gui_scripts"):
             yield ExecutionHook(place=f"{group}: {name} = {target}", when=AS_PLUGIN, is_on_request=True)
@@ -128,17 +130,17 @@ def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
     build = as_object(project.get("build-system"))
     if directory := " ".join(_list_texts(build.get("backend-path"))):
         module = " ".join(_list_texts(build.get("build-backend"))).partition(":")[0].replace(".", "/")
-        yield ExecutionHook(place="build-backend", when=_FROM_SOURCE, command=f"{directory}/{module}.py")
+        yield _source_install_hook(place="build-backend", command=f"{directory}/{module}.py")
     pending: list[tuple[str, object]] = [("tool", project.get("tool"))]
     while pending:
         place, value = pending.pop()
         if _BUILD_HOOK.fullmatch(place):
             command = " ".join(_list_texts(value)) or "hatch_build.py"
-            yield ExecutionHook(place=place, when=_FROM_SOURCE, command=command)
+            yield _source_install_hook(place=place, command=command)
         elif place.count(".") < _MAX_HOOK_DEPTH:
             pending += ((f"{place}.{name}", child) for name, child in as_object(value).items())
     for name, value in _SETTINGS_HOOK.findall(inventory.texts.get("setup.cfg", "")):
-        yield ExecutionHook(place=f"setup.cfg: {name}", when=_FROM_SOURCE, command=" ".join(value.split()))
+        yield _source_install_hook(place=f"setup.cfg: {name}", command=" ".join(value.split()))
 
 
 def _list_build_settings(inventory: Inventory) -> Iterator[str]:

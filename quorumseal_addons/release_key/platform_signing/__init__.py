@@ -5,7 +5,7 @@ A platform signature changes a file's bytes, so the signed file no longer has th
 key closes this gap by signing a ``statement`` that lists the files that were derived from the approved files.
 
 On the signing host, ``signing`` receives a tar ``archive`` from a CI pipeline, verifies the release, and runs
-the operator's ``script`` on each approved file. The untrusted archive is parsed only by ``unpacker``, in a
+the operator's script on each approved file. The untrusted archive is parsed only by ``unpacker``, in a
 restricted child process. On the consumer's computer, ``verification`` accepts the platform-signed files if
 the consumer passes ``--platform-signed``. See docs/manuals/native-signatures.md for the user's view.
 """

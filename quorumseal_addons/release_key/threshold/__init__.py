@@ -7,10 +7,9 @@ group arithmetic, ``frost`` has FROST signing (RFC 9591), and ``dkg`` has distri
 resharing, which moves the same key to a new set of holders.
 
 The coordinator relays all messages, which ``protocol`` defines, and never sees a secret. Its ``key_manager``
-reaches the agents through ``long_polling``, and uses ``dkg_orchestration`` to create or reshare a key and
-``signing`` to sign. In each agent, ``service`` polls for requests, and ``holder`` checks them against the
-agent's own replica of the log before it responds. ``share_storage`` keeps the holder's files, and
-``resharing`` determines which holders the policy requires.
+reaches the agents through ``long_polling``, and uses ``orchestration`` to create a key, reshare it, or sign
+with it. In each agent, ``service`` polls for requests, and ``holder`` checks them against the agent's own
+replica of the log before it responds. ``resharing`` determines which holders the policy requires.
 
 Users create a key through ``creation``, and agree to a change of holders through ``reshare_command``.
 """

@@ -3,17 +3,22 @@
 
 The coordinator is not trusted. The agent signs only messages that it derives itself from a release that is
 valid in its own replica of the log. It deals and confirms shares only for agents that the policy lists.
+
+The files that a holder keeps in the agent home directory contain no unencrypted secrets. The key share is
+decrypted from them with the private agent key.
 """
 
 import os
 from collections.abc import Callable
 from datetime import datetime, timedelta
+from pathlib import Path
 from typing import Final
 
 from quorumseal.addon_api.host import AgentHost
 from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.strict_json.document import DEFAULT_MAX_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_store import LogHistory
@@ -21,6 +26,7 @@ from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState, find_witnessed_status
 from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.system.files import read_bytes, remove_file, replace_file
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
@@ -32,6 +38,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     deal_new_secret,
     find_dishonest_dealers,
     open_share,
+    read_threshold_key,
 )
 from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
 from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
@@ -40,6 +47,7 @@ from quorumseal_addons.release_key.threshold.protocol import (
     HolderRequest,
     HolderResponse,
     PartialSignRequest,
+    write_message,
 )
 from quorumseal_addons.release_key.threshold.resharing import (
     check_key_record,
@@ -48,7 +56,46 @@ from quorumseal_addons.release_key.threshold.resharing import (
     list_holders,
     matches_policy,
 )
-from quorumseal_addons.release_key.threshold.share_storage import StoredShares
+
+
+class StoredShares:
+    """Stores the public record of a threshold key, and the holder's agreement to reshare that key."""
+
+    def __init__(self, home: Path) -> None:
+        self._record_file, self._agreement_file = home / "key-shares.json", home / "key-shares.agreed"
+
+    def find_key(self) -> ThresholdKey | None:
+        """Return the stored record of the threshold key, or None if there is no stored record."""
+        return (
+            read_threshold_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
+            if self._record_file.exists()
+            else None
+        )
+
+    def save_key(self, record: ThresholdKey) -> None:
+        """Store the record of a threshold key, replacing any previous record."""
+        replace_file(str(self._record_file), write_message(record))
+
+    def delete_key(self) -> None:
+        """Delete the stored record of the threshold key."""
+        remove_file(str(self._record_file))
+
+    def has_agreed(self, policy: Policy, old: ThresholdKey) -> bool:
+        """Return whether the holder has agreed to reshare the key ``old`` under exactly this policy."""
+        return self._agreement_file.exists() and self._agreement_file.read_bytes() == _agreement(policy, old)
+
+    def agree(self, policy: Policy, old: ThresholdKey) -> None:
+        """Record that the holder agrees to reshare the key ``old`` to the holders that ``policy`` lists."""
+        replace_file(str(self._agreement_file), _agreement(policy, old))
+
+
+def _agreement(policy: Policy, old: ThresholdKey) -> bytes:
+    """Return the content of the agreement file, which is valid for only one policy.
+
+    Otherwise, an old agreement would apply again if a holder were removed and later added back.
+    """
+    return f"{policy.digest} {old.digest}".encode()
+
 
 MAX_NONCE_AGE: Final = timedelta(minutes=1)
 """The lifetime of a nonce pair.

@@ -26,13 +26,13 @@ from quorumseal_addons.release_key.threshold.dkg import (
     ThresholdKey,
     read_threshold_key,
 )
-from quorumseal_addons.release_key.threshold.dkg_orchestration import make_key, reshare_key
 from quorumseal_addons.release_key.threshold.long_polling import (
     HolderFailure,
     HolderPollQueue,
     HoldersMissingError,
     holders_error,
 )
+from quorumseal_addons.release_key.threshold.orchestration import ThresholdSigner, make_key, reshare_key
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
     KEY_GENERATION_RPC,
@@ -48,7 +48,6 @@ from quorumseal_addons.release_key.threshold.resharing import (
     list_remaining,
     matches_policy,
 )
-from quorumseal_addons.release_key.threshold.signing import ThresholdSigner
 
 MAX_UNUSED_KEYS: Final = 10
 """How many keys that no policy has listed are stored per administrator. The oldest key is deleted first."""

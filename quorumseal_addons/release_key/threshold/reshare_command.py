@@ -34,8 +34,8 @@ from quorumseal_addons.release_key.threshold.creation import (
     check_holder_options,
 )
 from quorumseal_addons.release_key.threshold.dkg import Participant
+from quorumseal_addons.release_key.threshold.holder import StoredShares
 from quorumseal_addons.release_key.threshold.resharing import is_in_use, list_holders, matches_policy
-from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 
 ABOUT: Final = """\
 Agree to reshare the threshold release key to the holders that the policy now

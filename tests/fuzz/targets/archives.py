@@ -24,7 +24,7 @@ from typing import Final
 
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
-from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
+from quorumseal_addons.inspect.contents.inventory_storage import read_inventory_bytes, write_inventory
 from quorumseal_addons.inspect.formats.artifact import read_artifact
 from quorumseal_addons.inspect.formats.decompression import load_zstd
 from tests.fuzz.target import Target, check_honest

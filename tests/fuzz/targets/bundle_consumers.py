@@ -19,8 +19,7 @@ from quorumseal.kernel.status import StatusFile
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.audit.log_verification.consistency import compare_document
-from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.log_verification.period import Period
+from quorumseal_addons.audit.log_verification.context import AuditContext, Period
 from quorumseal_addons.audit.log_verification.replay import Replay
 from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.exports import approvals_command

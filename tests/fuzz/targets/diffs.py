@@ -8,7 +8,6 @@ from typing import Final
 
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.diff.html import draw_page
-from quorumseal_addons.inspect.diff.lines import compare_texts
 from quorumseal_addons.inspect.diff.model import (
     MAX_LINE_CHARS,
     ChangedFile,
@@ -16,6 +15,7 @@ from quorumseal_addons.inspect.diff.model import (
     DiffLine,
     ReleaseDiff,
 )
+from quorumseal_addons.inspect.diff.packages import compare_texts
 from quorumseal_addons.inspect.diff.screen import draw_terminal_diff
 from quorumseal_addons.inspect.diff.warning_locations import WarningLocations
 from quorumseal_addons.inspect.findings import warning

@@ -13,7 +13,7 @@ from quorumseal.record.findings import read_findings, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents import sandboxed_reader
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
-from quorumseal_addons.inspect.contents.inventory_encoding import write_inventory
+from quorumseal_addons.inspect.contents.inventory_storage import write_inventory
 from quorumseal_addons.inspect.contents.source_files import (
     SourceDifference,
     compare_with_source,

@@ -23,9 +23,9 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.signatures import messages_of
-from quorumseal_addons.release_key.threshold import dkg_orchestration, long_polling, signing
+from quorumseal_addons.release_key.threshold import long_polling, orchestration
 from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
-from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
@@ -36,7 +36,6 @@ from quorumseal_addons.release_key.threshold.protocol import (
     write_message,
 )
 from quorumseal_addons.release_key.threshold.service import respond_or_refuse
-from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
 from tests.harness.documents import names
@@ -57,8 +56,8 @@ def _without_chance(seed: int) -> Iterator[None]:
     with (
         patch("os.urandom", Random(seed).randbytes),
         patch("nacl.bindings.crypto_box_seal", _seal),
-        patch.multiple(dkg_orchestration, HOLDERS_SECONDS=0, SystemRandom=lambda: Random(0)),
-        patch.object(signing, "SIGNERS_SECONDS", 0),
+        patch.multiple(orchestration, HOLDERS_SECONDS=0, SystemRandom=lambda: Random(0)),
+        patch.object(orchestration, "SIGNERS_SECONDS", 0),
         patch.object(long_polling, "as_completed", lambda asked, _: filter(Future.done, asked)),
     ):
         yield

@@ -25,7 +25,7 @@ from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.rules.state import LogState
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
-from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
@@ -34,7 +34,6 @@ from quorumseal_addons.release_key.threshold.protocol import (
     write_message,
 )
 from quorumseal_addons.release_key.threshold.service import respond_or_refuse
-from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 from signer_agent.addon_host import AgentAddOnHost
 from signer_agent.agent import Agent
 from tests.harness.agents import AgentFactory

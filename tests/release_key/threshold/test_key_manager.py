@@ -8,7 +8,7 @@ import pytest
 from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal_addons.release_key.threshold import key_manager, signing
+from quorumseal_addons.release_key.threshold import key_manager, orchestration
 from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
@@ -70,7 +70,7 @@ def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
     call = write_message(site.holder("carol").next_poll(None))
     site.handlers[HOLDER_POLL_RPC](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
     with monkeypatch.context() as patch:
-        patch.setattr(signing, "SIGNERS_SECONDS", 0)
+        patch.setattr(orchestration, "SIGNERS_SECONDS", 0)
         with pytest.raises(QuorumsealError, match="carol and dan: agent is not running"):
             site.sign(asked)
     site.run("dan")

@@ -124,7 +124,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     [lost] = found["keys"]
     assert (lost["owner"], lost["blockers"], lost["why"]) == ("carol", ["alice", "bob"], "Left on a train")
     assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
-    assert (lost["still_void"], found["breaches"]) == ([], [])
+    assert (lost["still_void"], found["violations"]) == ([], [])
     rows = team.run("bob", "audit query signed carol --json").json["rows"]
     assert [(row["release"], row["key"] in lost["keys"]) for row in rows if row["release"]] == [
         ("widget@1.0", True),

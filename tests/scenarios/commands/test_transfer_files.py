@@ -54,7 +54,7 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
         trust = "--trust trust.json" if copies else ""
         found = team.run(machine, f"audit check {copies} {trust} --json", ends=3).json["to_explain"]
-        assert {violation["code"] for violation in found["breaches"]} == {"fork"}
+        assert {violation["code"] for violation in found["violations"]} == {"fork"}
     team.stop("twin")
 
     place = f"--address {team.address} --listen {team.address}"
