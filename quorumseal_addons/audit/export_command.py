@@ -111,11 +111,8 @@ def run(options: Options) -> int:
             packed, None if seed is None else SampleSpec(seed=seed, size=options.size), directory
         )
         packed.gaps += audit.gaps
-        packed.gaps += [
-            f"Not included in the pack: {violation.says}"
-            for violation in audit.violations
-            if violation not in packed.violations
-        ]
+        omitted = [violation for violation in audit.violations if violation not in packed.violations]
+        packed.gaps += [f"Not included in the pack: {violation.says}" for violation in omitted]
         if options.json:
             print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
         else:

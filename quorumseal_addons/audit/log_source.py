@@ -64,11 +64,8 @@ class LogSource(Frozen):
     def command(self, arguments: str) -> str:
         """Return a pasteable ``quorumseal audit`` command for the same log and period."""
         times = {"--since": self.period.since, "--until": self.period.until}
-        options = {
-            "" if arguments == "check" else "--log": self.copy,
-            "--trust": self.trust,
-            "--home": self.home,
-        }
+        copy_option = "" if arguments == "check" else "--log"
+        options = {copy_option: self.copy, "--trust": self.trust, "--home": self.home}
         options |= {name: format_timestamp(at) for name, at in times.items() if at}
         given = (f"{name} {shell_quote(value)}".lstrip() for name, value in options.items() if value)
         return " ".join(["quorumseal audit", arguments, *given])
@@ -114,12 +111,8 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             pinned = read_trust_file(source.trust).root if source.trust else host.pinned
             sync_error = _try_sync(host)
             replay = stack.enter_context(_replay(host.copy(), "Your copy of the log", pinned))
-            audit = AuditContext(
-                replay,
-                source.period,
-                None if sync_error else host.attachments,
-                is_partial=sync_error is not None,
-            )
+            attachments = None if sync_error else host.attachments
+            audit = AuditContext(replay, source.period, attachments, is_partial=sync_error is not None)
             if sync_error is not None:
                 _record_sync_error(audit, sync_error)
         else:
@@ -211,9 +204,8 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
             with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:
                 compare_copy(audit, AuditContext(other, audit.period), name)
         elif any(isinstance(item, SplitViewProof) for item in _read(path)):
-            check_split_view_proofs(
-                audit, (item for item in _read(path) if isinstance(item, SplitViewProof)), name
-            )
+            proofs = (item for item in _read(path) if isinstance(item, SplitViewProof))
+            check_split_view_proofs(audit, proofs, name)
         else:
             audit.gaps.append(f"{name} contains nothing to compare")
     return bool(paths) and not audit.split_views and before == (len(audit.violations), len(audit.gaps))

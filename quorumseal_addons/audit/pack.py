@@ -170,10 +170,8 @@ def write_pack(
     manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
     _write(directory / MANIFEST, [write_file(manifest).decode()])
     _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
-    known = {
-        **results,
-        "releases": _write_records(audit, directory / "records.jsonl", summary.releases, pages),
-    }
+    releases = _write_records(audit, directory / "records.jsonl", summary.releases, pages)
+    known = {**results, "releases": releases}
     for name, (query, run_query) in QUERIES.items():
         rows = known[name] if name in known else run_query(audit)
         _write(directory / "tables" / f"{name}.csv", write_csv(query.columns.split(), rows))
@@ -190,11 +188,8 @@ def write_pack(
             parent = directory / "bundles" / str(ceremony.chain[-1].position)
             _write(parent / bundle_name(ceremony), [bundle.decode()])
     for reference in audit.store.references():
-        if (
-            reference.content is AttachmentKind.EVIDENCE
-            and reference.digest
-            and audit.period.has(reference.at)
-        ):
+        is_evidence = reference.content is AttachmentKind.EVIDENCE
+        if is_evidence and reference.digest and audit.period.has(reference.at):
             for digest, attachment in audit.attachments([reference.digest]).items():
                 # Name the file by its digest, because the requester's file name could allow path traversal.
                 (directory / "evidence").mkdir(exist_ok=True)

@@ -91,13 +91,8 @@ def _open(
 
     Only a valid, fully approved release is accepted, because other tools treat an approval as permanent.
     """
-    with explaining(
-        organisation=context.trust.organisation,
-        document=path,
-        kind="a bundle",
-        now=at,
-        wanted="a release",
-    ):
+    organization = context.trust.organisation
+    with explaining(organisation=organization, document=path, kind="a bundle", now=at, wanted="a release"):
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
         commit = verify_whole_release(
             data, context.trust, status=context.status, at=at, allow_break_glass=True

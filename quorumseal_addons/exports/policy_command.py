@@ -131,10 +131,8 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
             raise QuorumsealError("status.missing")
         # An outdated policy would count the approvals of people who have left.
         check_fresh(context.status, context.trust, at=at)
-        require(
-            context.trust.oldest_policy in (None, *context.status.policy.lineage),
-            "policy.too_old",
-        )
+        is_recent_enough = context.trust.oldest_policy in (None, *context.status.policy.lineage)
+        require(is_recent_enough, "policy.too_old")
     return context.trust.organisation, context.status.policy, frozenset()
 
 

@@ -175,20 +175,11 @@ def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[st
         for subset in combinations(quorum, size):
             people = set(members[subset[0].role])
             for _ in subset:
-                people = people.union(
-                    *(
-                        members[requirement.role]
-                        for requirement in subset
-                        if members[requirement.role] & people
-                    )
-                )
+                role_members = [members[requirement.role] for requirement in subset]
+                people = people.union(*(names for names in role_members if names & people))
             # Skip a subset that splits into parts with no common member. The groups for its parts imply it.
             if size == 1 or all(members[requirement.role] & people for requirement in subset):
-                roles = names_text([requirement.role for requirement in subset], limit=size) + " together" * (
-                    size > 1
-                )
-                yield SignerGroup(
-                    roles=roles,
-                    count=sum(requirement.threshold for requirement in subset),
-                    people=tuple(sorted(people)),
-                )
+                role_names = names_text([requirement.role for requirement in subset], limit=size)
+                roles = f"{role_names} together" if size > 1 else role_names
+                threshold = sum(requirement.threshold for requirement in subset)
+                yield SignerGroup(roles=roles, count=threshold, people=tuple(sorted(people)))

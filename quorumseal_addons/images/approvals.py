@@ -35,11 +35,8 @@ def approvals_of(ceremony: Ceremony, entries: Iterable[Entry]) -> list[SignedApp
     Args:
         entries: The ceremony's log entries in order, starting with the request.
     """
-    rejecting = {
-        decision.decision.signer
-        for decision in ceremony.decisions
-        if isinstance(decision.decision, Rejection)
-    }
+    statements = (decision.decision for decision in ceremony.decisions)
+    rejecting = {statement.signer for statement in statements if isinstance(statement, Rejection)}
     found = {
         decision.decision.signer: SignedApproval(
             signer=decision.decision.signer, key=key, envelope=read_body(entry, Envelope)

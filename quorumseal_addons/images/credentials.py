@@ -87,8 +87,6 @@ def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
         reason = f"the credential helper {program} did not return credentials for {name}"
         next_step = "Check that the helper runs, or remove it from your credentials file and log in again."
         raise ImageError("image.login", reason, next_step) from None
-    return (
-        RegistryCredentials(token=secret)
-        if user == _TOKEN
-        else RegistryCredentials(user=user, password=secret)
-    )
+    if user == _TOKEN:
+        return RegistryCredentials(token=secret)
+    return RegistryCredentials(user=user, password=secret)

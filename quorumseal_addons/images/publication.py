@@ -85,10 +85,9 @@ class RegistryExporter:
     def __init__(self, host: SubscriberHost, prefixes: Sequence[str]) -> None:
         self._host = host
         self._prefixes = tuple(map(_read_prefix, prefixes))
+        schemes = (IMAGE_SCHEME, "https://")
         self._allowlist = Allowlist(
-            prefixes=tuple(
-                scheme + prefix for prefix in self._prefixes for scheme in (IMAGE_SCHEME, "https://")
-            ),
+            prefixes=tuple(scheme + prefix for prefix in self._prefixes for scheme in schemes),
             advice='If you trust it, add "{place}" to registries under [images] in coordinator.toml.',
         )
         self._write_lock = Lock()  # Concurrent writes lose entries in a registry without the referrers API.
@@ -145,10 +144,8 @@ class RegistryExporter:
             keys = _release_keys(state, ceremony)
         if not keys or not any(self._configured_images(ceremony)):
             return
-        signed, marker = (
-            self._wait_for_signatures(ceremony, keys),
-            {_SIGNATURES: ceremony.request.digest},
-        )
+        signed = self._wait_for_signatures(ceremony, keys)
+        marker = {_SIGNATURES: ceremony.request.digest}
         with self._write_lock:
             for image, repository in self._configured_images(ceremony):
                 bundle = signed[image.uri].bundle.encode()
@@ -192,12 +189,11 @@ class RegistryExporter:
         marker, failures = {annotation: ceremony.request.digest}, []
         with self._write_lock:
             for image, repository in self._configured_images(ceremony):
-                steps = [
-                    partial(remove_signatures, repository, digest_text(subject)) for subject in image.subjects
-                ]
+                subjects = map(digest_text, image.subjects)
+                steps = [partial(remove_signatures, repository, digest) for digest in subjects]
                 steps += [
-                    partial(remove_attachments, repository, image.digest, artifact_type)
-                    for artifact_type in (BUNDLE, BUNDLE_TYPE)
+                    partial(remove_attachments, repository, image.digest, kind)
+                    for kind in (BUNDLE, BUNDLE_TYPE)
                 ]
                 for step in steps:
                     try:

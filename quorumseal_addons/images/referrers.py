@@ -59,9 +59,8 @@ def push_attachment(
         entry = _descriptor(document.digest, MANIFEST, len(document.data))
         entry |= {"artifactType": kind, "annotations": dict(annotations or {})}
         _update_tag(repository, _tag(image), "manifests", _index, add=entry)
-    listed = any(
-        referrer.get("digest") == document.digest for referrer in _fetch_list(repository, image, kind)
-    )
+    referrers = _fetch_list(repository, image, kind)
+    listed = any(referrer.get("digest") == document.digest for referrer in referrers)
     if not listed or _fetch_attachment(repository, document.digest, kind) != data:
         raise ImageError("image.unreachable", f"{repository} does not return the new attachment of {image}")
 

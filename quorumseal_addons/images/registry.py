@@ -293,11 +293,8 @@ class Repository:
         try:
             if write is None:
                 return client.call(method, url, headers, body, max_bytes=max_bytes)
-            client = replace(
-                client,
-                seconds=min(client.seconds, _MAX_SILENT_SECONDS),
-                min_bytes_per_second=_MIN_BYTES_PER_SECOND,
-            )
+            timeout = min(client.seconds, _MAX_SILENT_SECONDS)
+            client = replace(client, seconds=timeout, min_bytes_per_second=_MIN_BYTES_PER_SECOND)
             with client.open(method, url, headers, body) as (response, chunks):
                 for chunk in chunks if response.status == _OK else ():
                     max_bytes -= len(chunk)
@@ -353,18 +350,11 @@ class Repository:
             return encoded
         if scheme.lower() != "bearer" or "realm" not in parameters:
             raise self._login_error()
-        query = {
-            "scope": f"repository:{self.name}:{self._actions}",
-            "service": parameters.get("service", ""),
-        }
+        query = {"scope": f"repository:{self.name}:{self._actions}", "service": parameters.get("service", "")}
         realm = self._address(parameters["realm"])
         if credentials and credentials.token:
-            form = {
-                **query,
-                "grant_type": "refresh_token",
-                "refresh_token": credentials.token,
-                "client_id": "quorumseal",
-            }
+            grant = {"grant_type": "refresh_token", "refresh_token": credentials.token}
+            form = {**query, **grant, "client_id": "quorumseal"}
             headers = {"Content-Type": "application/x-www-form-urlencoded"}
             response = self._send("POST", realm, headers, urlencode(form).encode())
         else:

@@ -79,9 +79,8 @@ def _verify_with_bundle(
         request = release.commit.ceremony.request
         image, artifact = _match(request, read_reference(address), digest, renamed=options.renamed)
         if context.status is not None:
-            check_not_revoked(
-                request, {subject.digest.sha256 for subject in image.subjects}, context.status, at
-            )
+            digests = {subject.digest.sha256 for subject in image.subjects}
+            check_not_revoked(request, digests, context.status, at)
         if options.bundle is not None and not options.renamed:
             check_bundle_name(options.bundle, request)
         verified = VerificationResult(
@@ -128,11 +127,8 @@ def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bo
     As in rule A, the longest matching path suffix wins, because a mirror adds its own prefix.
     """
     is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
-    return (
-        requested.repository_address == approved.repository_address,
-        len(approved.repository) * is_suffix,
-        requested.tag == approved.tag,
-    )
+    is_same_repository = requested.repository_address == approved.repository_address
+    return is_same_repository, len(approved.repository) * is_suffix, requested.tag == approved.tag
 
 
 def _is_consistent_tag(tag: str, approved_tag: str, version: str) -> bool:

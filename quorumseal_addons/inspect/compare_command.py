@@ -7,6 +7,7 @@ import sys
 import time
 from argparse import ArgumentParser
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -123,10 +124,8 @@ def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
 
 def _compare_files(paths: Sequence[str], source: str | None, until: float) -> list[Finding]:
     files = read_source_files(source) if source else None
-    *before, new = (
-        read_inventory(path, Path(path).name, until=until, with_git_digests=files is not None)
-        for path in paths
-    )
+    read = partial(read_inventory, until=until, with_git_digests=files is not None)
+    *before, new = (read(path, Path(path).name) for path in paths)
     return compare_inventories(before[0] if before else None, new, until=until, source=files)
 
 

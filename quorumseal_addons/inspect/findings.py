@@ -62,11 +62,8 @@ def merge_findings(findings: Iterable[Finding]) -> list[Finding]:
 
 def _merge(same_code: list[Finding]) -> Finding:
     worst = same_code[0]
-    quotes = [
-        *dict.fromkeys(
-            quote for finding in same_code if finding.says == worst.says for quote in finding.quotes
-        )
-    ]
+    same_text = (finding for finding in same_code if finding.says == worst.says)
+    quotes = [*dict.fromkeys(quote for finding in same_text for quote in finding.quotes)]
     others = len({finding.says for finding in same_code}) - 1
     counts = f" ({MAX_QUOTES} of {len(quotes):,} shown)" if len(quotes) > MAX_QUOTES else ""
     counts += f"; and {others:,} more of this kind" if others else ""

@@ -35,11 +35,8 @@ def examine(inputs: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_S
         findings.extend(compare_release(inputs, evaluation.packages_with_scripts, until=started + seconds))
     except Exception as error:  # A malicious release may cause errors that we did not anticipate.
         findings.append(critical("not-compared", "Inspection failed with an error", [type(error).__name__]))
-    return InspectionResult(
-        findings=arrange_findings(merge_findings(findings)),
-        checks=evaluation.passed,
-        failed=evaluation.failed,
-    )
+    arranged = arrange_findings(merge_findings(findings))
+    return InspectionResult(findings=arranged, checks=evaluation.passed, failed=evaluation.failed)
 
 
 def main() -> None:

@@ -104,10 +104,8 @@ class ChannelDispatcher:
 
     def _create_cursor(self) -> ChannelCursor:
         with self._host.log() as (state, history):
-            ceremonies = (
-                *state.open_ceremonies.values(),
-                *find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS),
-            )
+            committed = find_ceremonies(history, index_keys.COMMITS, newest=_INITIAL_COMMITS)
+            ceremonies = (*state.open_ceremonies.values(), *committed)
         cursor = ChannelCursor(
             since=truncate_to_milliseconds(self._host.now()), position=state.size, watched=()
         )
@@ -118,11 +116,8 @@ class ChannelDispatcher:
     def _advance_cursor(self, cursor: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
         named = dict.fromkeys(stored.entry.ceremony for stored in entries if stored.entry.ceremony)
         with self._host.log() as (state, history):
-            ceremonies = [
-                get_ceremony_state(digest, state, history)
-                for digest in named
-                if history.find(index_keys.ceremony(digest), newest=1)
-            ]
+            logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
+            ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
             ceremonies += releases_affected_since(cursor.position, state, history)
         self._next_check.pop(_POLICY, None)
         return self._watching(replace(cursor, position=entries[-1].position + 1), ceremonies)
@@ -143,11 +138,10 @@ class ChannelDispatcher:
     def _process(self, topic: str, since: datetime) -> bool:
         """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
         with reporting(self._host, ADD_ON, f"{topic} by {self._name}"):
-            again = (
-                self._notify_about_policy(since)
-                if topic == _POLICY
-                else self._notify_about_release(topic, since)
-            )
+            if topic == _POLICY:
+                again = self._notify_about_policy(since)
+            else:
+                again = self._notify_about_release(topic, since)
             self._retry_delays.pop(topic, None)
             if again is None:
                 self._next_check.pop(topic, None)
@@ -188,11 +182,8 @@ class ChannelDispatcher:
             name for name in members(state) if not any(channel.reaches(name) for channel in channels)
         ):
             reason = f"{names_text(unreachable)} would not be notified of a break-glass release"
-            raise UserFacingError(
-                "notification.unreached",
-                reason,
-                "Add them under [notifications], and restart the coordinator.",
-            )
+            next_step = "Add them under [notifications], and restart the coordinator."
+            raise UserFacingError("notification.unreached", reason, next_step)
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:
         """Send a release's notifications. Return when to check it again, or None if that is unnecessary."""
@@ -221,14 +212,10 @@ class ChannelDispatcher:
         """Send the unsent notifications. If only some recipients fail, try the others before raising."""
         key = f"told {release or state.policy.digest}"
         stored_value = self._load(key) or b""
-        sent = {
-            stored_value[start : start + _MARK_BYTES] for start in range(0, len(stored_value), _MARK_BYTES)
-        }
-        fresh = (
-            notification
-            for notification in notifications
-            if max(since, now - MAX_NOTIFICATION_AGE) <= notification.at <= now
-        )
+        offsets = range(0, len(stored_value), _MARK_BYTES)
+        sent = {stored_value[start : start + _MARK_BYTES] for start in offsets}
+        oldest = max(since, now - MAX_NOTIFICATION_AGE)
+        fresh = (notification for notification in notifications if oldest <= notification.at <= now)
         failure = None
         for message in (message for due in fresh for message in self._address(due, release, state, sent)):
             if not self._host.is_serving:

@@ -98,9 +98,8 @@ def everybody(state: LogState) -> frozenset[str]:
 
 def without_agent(state: LogState) -> frozenset[str]:
     """Return the names of the signers who have only passkeys, and therefore cannot run commands."""
-    return frozenset(
-        signer.name for signer in state.policy.signers if all(key.is_passkey for key in signer.keys)
-    )
+    signers = state.policy.signers
+    return frozenset(signer.name for signer in signers if all(key.is_passkey for key in signer.keys))
 
 
 LAST_CALL: Final = timedelta(hours=2)
@@ -117,11 +116,8 @@ def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime
     if calendar is None:
         return at
     zone = ZoneInfo(calendar.zone)
-    return next(
-        max(starts, at)
-        for starts, ends in working_periods(calendar, zone, at.astimezone(zone).date())
-        if at < ends
-    )
+    periods = working_periods(calendar, zone, at.astimezone(zone).date())
+    return next(max(starts, at) for starts, ends in periods if at < ends)
 
 
 def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> datetime:

@@ -60,11 +60,9 @@ def draw_policy_events(
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
     yield from _draw_backlog(state, history, at)
-    yield from (
-        _invite_administrators(proposal, state, at)
-        for proposal in proposals
-        if proposal.policy.history == state.policy.lineage
-    )
+    for proposal in proposals:
+        if proposal.policy.history == state.policy.lineage:
+            yield _invite_administrators(proposal, state, at)
     yield from _draw_expiry(state, at)
 
 
@@ -135,15 +133,14 @@ def draw_stale_proposals(
     """Tell the signers of the proposals that were open under the previous policy and were not adopted."""
     for digest, signers in signers_of.items():
         if digest != state.policy.digest:
+            advice = "Another policy was adopted first. If you still want your change, propose it again."
             yield Notification(
                 kind="proposal-stale",
                 about=digest,
                 at=at,
                 to=frozenset(signers),
                 subject="A proposal that you signed was not adopted",
-                paragraphs=(
-                    "Another policy was adopted first. If you still want your change, propose it again.",
-                ),
+                paragraphs=(advice,),
                 command="quorumseal policy show",
             )
 

@@ -109,16 +109,10 @@ class ReleaseEvents:
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             times = reminder_times(since, verdict.until, find_calendar(self._state))
-            return replace(
-                notice,
-                about=f"{notice.about} {verdict.until}",
-                round=str(at := newest_of(since, times, at=self._record.as_of)),
-                at=at,
-                paragraphs=(
-                    *notice.paragraphs,
-                    "Unless it is revoked, it is valid again when the hold ends.",
-                ),
-            )
+            outlook = "Unless it is revoked, it is valid again when the hold ends."
+            at = newest_of(since, times, at=self._record.as_of)
+            about, paragraphs = f"{notice.about} {verdict.until}", (*notice.paragraphs, outlook)
+            return replace(notice, about=about, round=str(at), at=at, paragraphs=paragraphs)
         return notice
 
     def _find_stop_time(self) -> datetime:
@@ -148,11 +142,8 @@ class ReleaseEvents:
         record, main = self._record, self._main
         is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
         since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
-        holds = (
-            ceremony
-            for ceremony in self._ceremonies.values()
-            if ceremony.is_committed and ceremony.request.action is Action.HOLD
-        )
+        committed = (ceremony for ceremony in self._ceremonies.values() if ceremony.is_committed)
+        holds = (ceremony for ceremony in committed if ceremony.request.action is Action.HOLD)
         freed = max([since, *(ceremony.ceremony.until or since for ceremony in holds)])
         if record.verdict.break_glass and (until := record.verdict.until):
             times = reminder_times(since, until, find_calendar(self._state))
@@ -164,19 +155,12 @@ class ReleaseEvents:
                 at=at,
                 line=f"{self._name} is a break-glass release, which expires without the regular approvals",
             )
-            command = (
-                f"quorumseal request {self._ceremony.release}"
-                if self._who(PendingAction.RATIFY)
-                else notice.command
-            )
+            ratifiers = self._who(PendingAction.RATIFY)
+            command = f"quorumseal request {self._ceremony.release}" if ratifiers else notice.command
             yield replace(notice, round=str(at), command=command)
         elif since < freed <= record.as_of:
-            notice = self._status_notice(
-                "hold-ended",
-                f"The hold on {self._name} has ended",
-                at=freed,
-                line=f"{self._name} is valid again",
-            )
+            subject = f"The hold on {self._name} has ended"
+            notice = self._status_notice("hold-ended", subject, at=freed, line=f"{self._name} is valid again")
             yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
         elif not is_in_doubt:
             subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
@@ -206,13 +190,8 @@ class ReleaseEvents:
             if self._record.as_of < end:
                 yield due
             subject = f"Incident report overdue for the break-glass release of {self._name}"
-            yield replace(
-                due,
-                kind="report-late",
-                at=in_working_time(end, calendar),
-                to=due.to | {AUDIT},
-                subject=subject,
-            )
+            due_at = in_working_time(end, calendar)
+            yield replace(due, kind="report-late", at=due_at, to=due.to | {AUDIT}, subject=subject)
 
     def _who(self, task: PendingAction) -> list[str]:
         return [name for step in self._record.next if step.do is task for name in step.who]

@@ -87,11 +87,8 @@ class RequestEvents:
 
     def _invite(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of
-        manual_reminders = (
-            declaration.at
-            for declaration in self._ceremony.declared
-            if isinstance(declaration.declaration, Reminder)
-        )
+        declared = self._ceremony.declared
+        manual_reminders = (logged.at for logged in declared if isinstance(logged.declaration, Reminder))
         times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *manual_reminders)
         roles = [role.role for role in request.seats if name in role.awaits and role.role != EVERYONE]
         role = f" for the {names_text(roles, 'or')} role" if roles else ""

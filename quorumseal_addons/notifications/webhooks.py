@@ -52,12 +52,8 @@ class SlackChannel(_Hook):
             {"type": "plain_text", "text": _escape(text), "emoji": False},
             *({"type": "mrkdwn", "text": markup, "verbatim": True} for markup in marked),
         ]
-        card = {
-            "text": _escape(message.subject),
-            "mrkdwn": False,
-            "unfurl_links": False,
-            "blocks": [{"type": "section", "text": text} for text in texts],
-        }
+        blocks = [{"type": "section", "text": text} for text in texts]
+        card = {"text": _escape(message.subject), "mrkdwn": False, "unfurl_links": False, "blocks": blocks}
         _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
 
 
@@ -71,10 +67,8 @@ class WebhookChannel(_Hook):
 
     def deliver(self, message: Message, *, at: datetime) -> None:
         body, timestamp = _write_event(message), str(int(at.timestamp()))
-        macs = (
-            hmac.digest(secret, f"{message.id}.{timestamp}.".encode() + body, "sha256")
-            for secret in self.secrets
-        )
+        signed = f"{message.id}.{timestamp}.".encode() + body
+        macs = (hmac.digest(secret, signed, "sha256") for secret in self.secrets)
         headers = {
             "Content-Type": "application/cloudevents+json; charset=utf-8",
             "webhook-id": message.id,

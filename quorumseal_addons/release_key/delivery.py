@@ -62,10 +62,8 @@ def make_files(
     The result is empty if the product has no release key, or if an old release no longer meets the quorum.
     """
     with host.log() as (state, _):
-        organisation, key = (
-            state.root.organisation,
-            find_release_key(state.policy, ceremony.request.product),
-        )
+        organisation = state.root.organisation
+        key = find_release_key(state.policy, ceremony.request.product)
     if key is None:
         return {}
     try:
@@ -75,10 +73,8 @@ def make_files(
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
-    messages, holders = (
-        messages_of(organisation, ceremony.request, key),
-        require_readable(state.settings).holders,
-    )
+    messages = messages_of(organisation, ceremony.request, key)
+    holders = require_readable(state.settings).holders
     if key_manager and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
         signatures: Mapping[bytes, bytes] = key_manager.sign(state, ceremony.request.digest, messages)

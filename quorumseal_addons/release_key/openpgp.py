@@ -49,12 +49,8 @@ def openpgp_fingerprint(key: PublicKey) -> str:
 def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, extra_subpackets: bytes = b"") -> bytes:
     """Return a signature packet (RFC 4880, section 5.2.3)."""
     fingerprint = _fingerprint(key.public)
-    subpackets = (
-        _subpacket(2, at)
-        + _subpacket(16, fingerprint[-8:])
-        + _subpacket(33, b"\4" + fingerprint)
-        + extra_subpackets
-    )
+    issuer = _subpacket(16, fingerprint[-8:]) + _subpacket(33, b"\4" + fingerprint)
+    subpackets = _subpacket(2, at) + issuer + extra_subpackets
     algorithm = _ALGORITHMS[key.public.scheme][0]
     head = bytes([4, kind, algorithm, _SHA256]) + len(subpackets).to_bytes(2) + subpackets
     signed = message + head + b"\4\xff" + len(head).to_bytes(4)

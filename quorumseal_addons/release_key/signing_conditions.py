@@ -37,10 +37,8 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     """
     request = ceremony.request
     release = f"{request.product} {request.version}"
-    if not any(
-        release_key.key == Key.of(key) and request.product in release_key.products
-        for release_key in newest.release_keys
-    ):
+    listings = (listed for listed in newest.release_keys if listed.key == Key.of(key))
+    if not any(request.product in listed.products for listed in listings):
         reason = f"The policy does not allow the key {key.fingerprint} to sign {request.product}"
         next_step = "To see the release keys in the policy, run:"
         raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")

@@ -183,20 +183,16 @@ def _find_path(response: TimeStampResponse, root: x509.Certificate) -> list[x509
     """Return the certificate chain from the timestamp's only signer up to the pinned root."""
     (signer,) = response.signed_data.signer_infos
     found = [_load_certificate(certificate) for certificate in sorted(response.signed_data.certificates)]
+    signer_id = (signer.issuer, signer.serial_number)
     path = [
-        certificate
-        for certificate in found
-        if (certificate.issuer, certificate.serial_number) == (signer.issuer, signer.serial_number)
+        certificate for certificate in found if (certificate.issuer, certificate.serial_number) == signer_id
     ]
     del path[1:]
     while 0 < len(path) <= MAX_PATH_CERTIFICATES:
         if _is_issued_by(path[-1], root):
             return [*path, root]
-        issuers = [
-            certificate
-            for certificate in found
-            if certificate not in path and _is_issued_by(path[-1], certificate)
-        ]
+        unused = [certificate for certificate in found if certificate not in path]
+        issuers = [certificate for certificate in unused if _is_issued_by(path[-1], certificate)]
         if not issuers:
             break
         path.append(issuers[0])
@@ -212,15 +208,10 @@ def _is_issued_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bo
 
 
 def _check_certificates(path: Sequence[x509.Certificate], at: datetime) -> None:
-    _require(
-        all(
-            certificate.not_valid_before_utc <= at <= certificate.not_valid_after_utc for certificate in path
-        ),
-        "expired",
-    )
-    usages = (
-        extension for extension in path[0].extensions if isinstance(extension.value, x509.ExtendedKeyUsage)
-    )
+    is_valid = all(cert.not_valid_before_utc <= at <= cert.not_valid_after_utc for cert in path)
+    _require(is_valid, "expired")
+    extensions = path[0].extensions
+    usages = (extension for extension in extensions if isinstance(extension.value, x509.ExtendedKeyUsage))
     stated = [(usage.critical, [*usage.value]) for usage in usages]
     _require(stated == [(True, [ExtendedKeyUsageOID.TIME_STAMPING])], "purpose")
 

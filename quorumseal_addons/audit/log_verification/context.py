@@ -135,9 +135,8 @@ class MerkleTreeCache:
     def of(self, first: int) -> MerkleTree:
         """Return the tree of the log that starts at position ``first``."""
         if first not in self._built:
-            self._built[first] = MerkleTree(
-                self._replay, next(log for log in self._replay.logs if log.first == first)
-            )
+            log = next(log for log in self._replay.logs if log.first == first)
+            self._built[first] = MerkleTree(self._replay, log)
         return self._built[first]
 
     def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
@@ -202,11 +201,8 @@ class AuditContext:
 
     def fetch_texts(self) -> None:
         """Download the period's texts and findings in batches, to avoid one RPC per attachment."""
-        named = (
-            reference
-            for reference in self.store.references()
-            if reference.content is not AttachmentKind.EVIDENCE
-        )
+        references = self.store.references()
+        named = (reference for reference in references if reference.content is not AttachmentKind.EVIDENCE)
         digests = (
             reference.digest for reference in named if reference.digest and self.period.has(reference.at)
         )
@@ -241,9 +237,8 @@ class AuditContext:
 
     def committed(self, ceremonies: Iterable[CeremonyState]) -> Iterator[CeremonyState]:
         """Yield the ceremonies that were committed during the audit period."""
-        return (
-            state for state in ceremonies if state.is_committed and self.period.has(state.chain[-1].entry.at)
-        )
+        committed = (ceremony for ceremony in ceremonies if ceremony.is_committed)
+        return (ceremony for ceremony in committed if self.period.has(ceremony.chain[-1].entry.at))
 
     def record(self, product: str, version: str) -> ReleaseRecord:
         """Build the record of a release as of the last log entry."""
@@ -254,9 +249,8 @@ class AuditContext:
 
     def policies(self) -> Iterator[LoggedPolicy]:
         """Yield every policy in the log, oldest first."""
-        return (
-            LoggedPolicy.of(stored.position, stored.entry) for stored in self.store.scan(index_keys.POLICIES)
-        )
+        entries = self.store.scan(index_keys.POLICIES)
+        return (LoggedPolicy.of(stored.position, stored.entry) for stored in entries)
 
     @cached_property
     def owners(self) -> dict[str, tuple[str, Key]]:
@@ -283,8 +277,7 @@ class AuditContext:
     def witnessed_until(self) -> datetime | None:
         """The time of the last cosignature by a witness. Only the log's key authenticates later entries."""
         for logged in self.store.find(index_keys.COSIGNATURES, newest=1):
-            policy = next(
-                policy.policy for policy in self.policies() if policy.policy.digest == logged.entry.policy
-            )
+            policies = (adopted.policy for adopted in self.policies())
+            policy = next(policy for policy in policies if policy.digest == logged.entry.policy)
             return open_cosignature(logged.entry, policy.log).at
         return None

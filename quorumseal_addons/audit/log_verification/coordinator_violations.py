@@ -94,10 +94,8 @@ class ViolationDetector:
     def inspect_ending(self, entry: Entry, before: LogState) -> None:
         """Record a violation if a commit or abort entry does not match the outcome that the rules require."""
         ceremony, recorded = before.open_ceremonies[entry.ceremony or ""], end_reason_of(entry)
-        if isinstance(ceremony.notes, Unreadable) and recorded in (
-            EndReason.EXPIRED,
-            EndReason.SUPERSEDED,
-        ):
+        depends_on_notes = recorded in (EndReason.EXPIRED, EndReason.SUPERSEDED)
+        if depends_on_notes and isinstance(ceremony.notes, Unreadable):
             return  # The unreadable notes could set a deadline or name a replacement request.
         ceremony = _without_unreadable(ceremony)
         due = find_end_reason(ceremony, before, self._history, at=entry.at)
@@ -110,10 +108,8 @@ class ViolationDetector:
         elif due is not None:
             code, says = "committed", f"approved {about}, although the request was {ending_text(due)}"
         elif until := commits_at(ceremony, before):
-            code, says = (
-                "veto-window",
-                f"approved {about}, although it could be vetoed until {time_text(until)}",
-            )
+            code = "veto-window"
+            says = f"approved {about}, although it could be vetoed until {time_text(until)}"
         else:
             code, says = "committed", f"approved {about} using an approval from a blocked key"
         self._add(code, f"The coordinator {says}", entry.at, before.size)
@@ -211,11 +207,8 @@ def _without_unreadable(ceremony: CeremonyState) -> CeremonyState:
     if not isinstance(ceremony.notes, Unreadable):
         return ceremony
     request = replace(ceremony.request, notes=None)
-    return replace(
-        ceremony,
-        ceremony=replace(ceremony.ceremony, request=request),
-        notes=request_notes(request),
-    )
+    with_request = replace(ceremony.ceremony, request=request)
+    return replace(ceremony, ceremony=with_request, notes=request_notes(request))
 
 
 def _ends_with_rejection(ceremony: CeremonyState) -> bool:
@@ -232,11 +225,8 @@ def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Ce
         return after.open_ceremonies.values()
     if entry.type is EntryType.COMMIT:
         request = before.open_ceremonies[name].request
-        return [
-            ceremony
-            for ceremony in after.open_ceremonies.values()
-            if may_supersede(request, ceremony.request)
-        ]
+        still_open = after.open_ceremonies.values()
+        return [ceremony for ceremony in still_open if may_supersede(request, ceremony.request)]
     if entry.type is EntryType.STATEMENT and entry.previous is None:
         replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")
         return [replaced] if replaced else []

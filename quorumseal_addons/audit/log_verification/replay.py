@@ -182,11 +182,10 @@ class Replay:
         for label in (signed_by(signer), signed_by(key.id), *_index_keys_of(statement)):
             self.store.label(self.size, str(label))
         for content, digest in _attached_to(statement):
-            self.store.add_reference(
-                AttachmentReference(
-                    at=entry.at, signer=signer, request=request, content=content, digest=digest
-                )
+            reference = AttachmentReference(
+                at=entry.at, signer=signer, request=request, content=content, digest=digest
             )
+            self.store.add_reference(reference)
 
     def pages(self) -> Iterator[LogPage]:
         """Yield all logs as pages whose boundaries depend only on the entries, so they are reproducible."""

@@ -79,11 +79,9 @@ class TemporaryStore:
 
     def ceremony(self, request: str) -> CeremonyState:
         """Return the ceremony of the request with the given digest."""
-        return (
-            update_ceremony(self, *self._ended[request])
-            if request in self._ended
-            else load_ceremony(self, request)
-        )
+        if request in self._ended:
+            return update_ceremony(self, *self._ended[request])
+        return load_ceremony(self, request)
 
     def label(self, position: int, label: str) -> None:
         """Add an index key to the entry at the given position."""
@@ -95,9 +93,8 @@ class TemporaryStore:
         """Return entries with an index key, oldest first. See ``LogHistory.find``."""
         query = "SELECT position FROM labels WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?"
         limits = MAX_INTEGER if before is None else before, -1 if newest is None else newest
-        return [
-            self._load(position) for (position,) in reversed(self._run(query, (label, *limits)).fetchall())
-        ]
+        rows = self._run(query, (label, *limits)).fetchall()
+        return [self._load(position) for (position,) in reversed(rows)]
 
     def scan(self, label: str, start: int = 0) -> Iterator[StoredEntry]:
         """Lazily yield the entries that have an index key, in order, beginning at position ``start``."""
@@ -130,13 +127,8 @@ class TemporaryStore:
 
     def add_reference(self, reference: AttachmentReference) -> None:
         """Record that a statement refers to an attachment."""
-        row = (
-            reference.at.timestamp(),
-            reference.signer,
-            reference.request,
-            str(reference.content),
-            reference.digest,
-        )
+        timestamp, kind = reference.at.timestamp(), str(reference.content)
+        row = (timestamp, reference.signer, reference.request, kind, reference.digest)
         self._run("INSERT INTO mentions VALUES (?, ?, ?, ?, ?)", row)
 
     def references(self) -> Iterator[AttachmentReference]:

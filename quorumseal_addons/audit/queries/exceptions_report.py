@@ -27,12 +27,8 @@ from quorumseal_addons.audit.queries.rows import AuditRow, Cell, texts
 def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each rule violation by the coordinator."""
     for violation in audit.violations:
-        yield AuditRow(
-            at=violation.at,
-            mark=Severity.CRITICAL,
-            says=violation.says,
-            cells={"code": violation.code, "position": violation.position},
-        )
+        cells = {"code": violation.code, "position": violation.position}
+        yield AuditRow(at=violation.at, mark=Severity.CRITICAL, says=violation.says, cells=cells)
 
 
 def list_missing(audit: AuditContext) -> Iterator[AuditRow]:
@@ -87,11 +83,8 @@ def list_break_glass(audit: AuditContext) -> Iterator[AuditRow]:
             says = f"{_approvers_text(ceremony)} approved {request_text(ceremony.request)}: {duties}"
         else:
             ended = f"{'was' if ceremony.ending else 'is'} {ending_text(ceremony.ending)}"
-            by = (
-                f" by {names_text(sorted(ceremony.objectors))}"
-                if ceremony.ending is EndReason.REJECTED
-                else ""
-            )
+            is_rejected = ceremony.ending is EndReason.REJECTED
+            by = f" by {names_text(sorted(ceremony.objectors))}" if is_rejected else ""
             severity = Severity.WARNING
             says = f"{_requester(ceremony)}'s break-glass request for {ceremony.release} {ended}{by}"
         written = [(report.signer, audit.text(report.text)) for report in ceremony.declarations(Report)]
@@ -116,11 +109,8 @@ def _find_ratification(ceremony: CeremonyState, audit: AuditContext) -> datetime
         ceremonies_of(audit.store, request.product, request.version) if ceremony.is_committed else ()
     ):
         is_full = other.is_committed and other.request.action is Action.RELEASE
-        if (
-            is_full
-            and other.chain[-1].position > after
-            and {*other.request.artifacts} == {*request.artifacts}
-        ):
+        has_same_artifacts = {*other.request.artifacts} == {*request.artifacts}
+        if is_full and other.chain[-1].position > after and has_same_artifacts:
             return other.ended_at
     return None
 
@@ -208,27 +198,22 @@ def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
                 declaration.at
             ):
                 deadline = f"the deadline for {request_text(ceremony.request)}"
-                yield AuditRow(
-                    at=declaration.at,
-                    mark=Severity.WARNING,
-                    says=f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}",
-                    cells={
-                        "release": ceremony.release,
-                        "signer": statement.signer,
-                        "deadline": statement.deadline,
-                    },
-                )
+                says = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
+                cells = {
+                    "release": ceremony.release,
+                    "signer": statement.signer,
+                    "deadline": statement.deadline,
+                }
+                yield AuditRow(at=declaration.at, mark=Severity.WARNING, says=says, cells=cells)
 
 
 def list_revocations(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approved hold or revocation."""
     for ceremony in audit.committed(audit.ceremonies(index_keys.revocations())):
         until = ceremony.ceremony.until
-        what = (
-            f"revoked {ceremony.release}"
-            if until is None
-            else f"put {ceremony.release} on hold until {time_text(until)}"
-        )
+        what = f"revoked {ceremony.release}"
+        if until is not None:
+            what = f"put {ceremony.release} on hold until {time_text(until)}"
         yield describe_ceremony(ceremony, audit, f"{_approvers_text(ceremony)} {what}", until=until)
 
 

@@ -52,16 +52,8 @@ def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
     for incidents in together.values():
         # An agent key may have been removed instead of revoked, so describe the key with the worst outcome.
         incident = max(incidents.values(), key=_severity)
-        times = [
-            instant
-            for instant in (
-                incident.asked_at,
-                incident.blocked_at,
-                incident.unblocked_at,
-                incident.revoked_at,
-            )
-            if instant
-        ]
+        milestones = (incident.asked_at, incident.blocked_at, incident.unblocked_at, incident.revoked_at)
+        times = [instant for instant in milestones if instant]
         if within := [instant for instant in times if audit.period.has(instant)]:
             yield _describe(incident, incidents.keys(), within[0], audit)
 
@@ -106,9 +98,8 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
         steps.append(f"the policy administrators unblocked it on {day_text(incident.unblocked_at)}")
     elif incident.blocked_at:
         steps.append("it has not been revoked, so consumers still accept all of its signatures")
-    dependent = {
-        ceremony.release: ceremony.request for ceremony in _find_dependent_releases(incident, keys, audit)
-    }
+    ceremonies = _find_dependent_releases(incident, keys, audit)
+    dependent = {ceremony.release: ceremony.request for ceremony in ceremonies}
     states = {
         name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
     }
@@ -176,19 +167,10 @@ def _find_dependent_releases(
         ceremony = ceremony_state.ceremony
         if ceremony_state.request.action.releases:
             validity = validity_of(ceremony_state, audit.state, audit.store, at=audit.at)
-            witnesses = (
-                witness.key
-                for witness in ceremony.policy.log.witnesses
-                if witness.name in ceremony_state.witnessed
-            )
-            used = {
-                key.id
-                for key in (
-                    ceremony.request_key,
-                    *(decision.key for decision in ceremony.decisions),
-                    *witnesses,
-                )
-            }
+            listed = ceremony.policy.log.witnesses
+            witnesses = (witness.key for witness in listed if witness.name in ceremony_state.witnessed)
+            decision_keys = (decision.key for decision in ceremony.decisions)
+            used = {key.id for key in (ceremony.request_key, *decision_keys, *witnesses)}
             loses_quorum = not count(ceremony, ceremony.policy, validity.void_keys).is_approved
             if used & keys & validity.void_keys and (
                 loses_quorum or validity.condition is Validity.REVOKED_KEY

@@ -74,9 +74,8 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     """Build the row for a release, with its status, requester, and approvers."""
     name, main = release_name(release.first_request), record.request(record.main)
     severity, status = verdict_phrase(record, Viewer())
-    approvals = tuple(
-        f"{role}: {', '.join(names)}" for role, names in _approvers_by_role(main, audit) if names
-    )
+    by_role = _approvers_by_role(main, audit)
+    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
     return AuditRow(
         at=release.at,
         mark=severity,
@@ -116,11 +115,8 @@ def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tupl
 
 def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each approval and rejection in the audit period."""
-    decided = (
-        stored.entry
-        for stored in audit.store.scan(AuditIndexKey.DECISION)
-        if audit.period.has(stored.entry.at)
-    )
+    entries = (stored.entry for stored in audit.store.scan(AuditIndexKey.DECISION))
+    decided = (entry for entry in entries if audit.period.has(entry.at))
     for ceremony in audit.load(entry.ceremony or "" for entry in decided):
         attached = audit.attached(ceremony)
         for logged, signed in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False):

@@ -69,17 +69,12 @@ def list_disagreements(audit: AuditContext) -> Iterator[AuditRow]:
         approvals = [decision for decision in _approvals_of(ceremony) if not decision.key.is_passkey]
         shown, unknown = _read_findings(approvals, audit.attached(ceremony))
         agents = {decision.decision.signer for decision in approvals}
-        differing = [
-            shared
-            for shared in shown
-            if _is_compared(shared.finding) and agents - {*shared.signed_by, *unknown}
-        ]
+        compared = [shared for shared in shown if _is_compared(shared.finding)]
+        differing = [shared for shared in compared if agents - {*shared.signed_by, *unknown}]
         if len(agents) == 1 or not (differing or unknown):
             continue
-        is_unexpected = any(
-            shared.finding.is_warning and shared.finding.code not in REVIEWER_SPECIFIC_WARNINGS
-            for shared in differing
-        )
+        warning_codes = {shared.finding.code for shared in differing if shared.finding.is_warning}
+        is_unexpected = any(code not in REVIEWER_SPECIFIC_WARNINGS for code in warning_codes)
         found = tuple(_quote(shared, "reported only by") for shared in differing)
         verb = "had" if differing else "may have had"
         who = _signers_text(sorted(agents), ceremony)
@@ -100,11 +95,8 @@ def _find_warned(audit: AuditContext) -> Iterator[str]:
 
     The findings themselves can be older than the period, because approvals precede their commit entry.
     """
-    committed = {
-        stored.entry.ceremony
-        for stored in audit.store.scan(index_keys.COMMITS)
-        if audit.period.has(stored.entry.at)
-    }
+    commits = audit.store.scan(index_keys.COMMITS)
+    committed = {stored.entry.ceremony for stored in commits if audit.period.has(stored.entry.at)}
     for reference in audit.store.references():
         if reference.content is AttachmentKind.FINDINGS and reference.request in committed:
             is_warned = any(finding.is_warning for finding in findings_of(reference, audit))
@@ -150,9 +142,8 @@ def _describe_accepted(ceremony: CeremonyState, seen: Iterable[SharedFinding]) -
 
 
 def _signers_text(names: Sequence[str], ceremony: CeremonyState) -> str:
-    by_agent = {
-        decision.decision.signer for decision in _approvals_of(ceremony) if not decision.key.is_passkey
-    }
+    approvals = _approvals_of(ceremony)
+    by_agent = {approval.decision.signer for approval in approvals if not approval.key.is_passkey}
     how = {name: " (by passkey)" for name in names if name not in by_agent}
     how |= {signer.name: " (machine signer)" for signer in ceremony.ceremony.policy.signers if signer.machine}
     return names_text((name + how.get(name, "") for name in names), limit=len(names))

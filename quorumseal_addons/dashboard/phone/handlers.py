@@ -66,9 +66,8 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
     """
     with host.log() as (state, history):
         ceremony = _find_ceremony(request, state, history)
-        keys = (
-            key for signer in ceremony.ceremony.policy.signers if signer.name == name for key in signer.keys
-        )
+        signers = ceremony.ceremony.policy.signers
+        keys = (key for signer in signers if signer.name == name for key in signer.keys)
         require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
         ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
         records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())

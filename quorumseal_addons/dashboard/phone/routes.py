@@ -49,13 +49,9 @@ def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads
         ("POST", "enrollments"): lambda _, body: handlers.take_enrollment(host, body),
     }
     cors = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
+    route = partial(Route, middleware=[cors])
     return [
-        Route(
-            f"/phone/{path}",
-            _make_endpoint(handler, page, threads),
-            methods=[method, "OPTIONS"],
-            middleware=[cors],
-        )
+        route(f"/phone/{path}", _make_endpoint(handler, page, threads), methods=[method, "OPTIONS"])
         for (method, path), handler in endpoints.items()
     ]
 

@@ -50,11 +50,9 @@ def note_exceptions(
         for request in record.requests:
             if request.ending is EndReason.COMMITTED and request.ended_at and has(request.ended_at):
                 for heading, severity, says, wrote in _exceptions(record, request):
-                    notes[heading].append(
-                        AuditNote(
-                            at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row_of(record)
-                        )
-                    )
+                    row = row_of(record)
+                    note = AuditNote(at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row)
+                    notes[heading].append(note)
     return notes
 
 

@@ -103,11 +103,8 @@ def signers_of(request: RequestRecord) -> tuple[str, ...]:
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
     """Summarize a release, with the findings and approvals of ``about``, or else of its main request."""
     request, verdict = about or record.request(record.main), record.verdict
-    released = (
-        request
-        for request in record.requests
-        if request.action.releases and request.ending is EndReason.COMMITTED
-    )
+    committed = (request for request in record.requests if request.ending is EndReason.COMMITTED)
+    released = (request for request in committed if request.action.releases)
     first = next(released, None)
     found = [shared.finding for shared in request.findings]
     warnings = sum(finding.is_warning for finding in found)

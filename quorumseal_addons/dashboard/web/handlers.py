@@ -133,11 +133,10 @@ class PageHandlers:
         marks = [note.mark for group in notes.values() for note in group]
         worst = min(marks, key=lambda severity: severity.rank, default=Severity.FACT)
         says = f"The coordinator reports {count_text(len(marks), 'exception') if marks else 'no exceptions'}"
+        too_many = (Severity.UNKNOWN, "This month has too many releases to show")
         return self._page(
             "audit",
-            verdict=(worst, says)
-            if is_complete
-            else (Severity.UNKNOWN, "This month has too many releases to show"),
+            verdict=(worst, says) if is_complete else too_many,
             notes=notes,
             gaps=[] if is_complete else [f"Only the newest {MAX_RELEASES} releases were checked"],
             code=format_log_verification_code(self._snapshot.state),

@@ -84,10 +84,8 @@ class LogSnapshot:
             if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
         )
         unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
-        requested = (
-            (ceremony.request.product, ceremony.request.version)
-            for ceremony in self.state.open_ceremonies.values()
-        )
+        open_requests = (ceremony.request for ceremony in self.state.open_ceremonies.values())
+        requested = ((request.product, request.version) for request in open_requests)
         return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed))))
 
     def first_month(self) -> Month:
@@ -103,9 +101,8 @@ class LogSnapshot:
         """Return the releases approved or first requested in a month, and whether that list is complete."""
         found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
         logged = sorted((*found[0], *found[1]), key=lambda stored: -stored.position)
-        names = dict.fromkeys(
-            map(self._name_of, dict.fromkeys(stored.entry.ceremony or "" for stored in logged))
-        )
+        requests = dict.fromkeys(stored.entry.ceremony or "" for stored in logged)
+        names = dict.fromkeys(map(self._name_of, requests))
         return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
 
     def search(self, text: str) -> Iterator[ReleaseRecord]:

@@ -71,9 +71,8 @@ def find_changes(
     """
     both = _compare(old or Inventory(format=new.format), new)
     both = replace(both, source=source, packages_with_scripts=packages_with_scripts, has_baseline=bool(old))
-    return tuple(
-        sorted((found for rule in _RULES for found in rule(both)), key=lambda finding: finding.mark.rank)
-    )
+    findings = (finding for rule in _RULES for finding in rule(both))
+    return tuple(sorted(findings, key=lambda finding: finding.mark.rank))
 
 
 def _compare(old: Inventory, new: Inventory) -> _Comparison:
@@ -210,12 +209,8 @@ def _find_files_run(hook: ExecutionHook, inventory: Inventory) -> Iterator[str]:
         path = word.removeprefix("./").strip("/")
         is_command = inventory.format is ArchiveFormat.IMAGE and word in hook.command.split()
         places = _COMMAND_DIRECTORIES if is_command else ()
-        for name in (
-            path,
-            f"{path}.js",
-            f"{path}/index.js",
-            *(f"{directory}/{path}" for directory in places),
-        ):
+        command_paths = (f"{directory}/{path}" for directory in places)
+        for name in (path, f"{path}.js", f"{path}/index.js", *command_paths):
             if name in inventory.files:
                 yield name
 
@@ -374,14 +369,11 @@ def _find_commands(inventory: Inventory) -> set[str]:
 
 def _find_new_installed_names(both: _Comparison) -> Iterator[Finding]:
     """Report new modules, commands, and ``Replaces`` entries, which can override other packages' files."""
+    overwrites = "The package can now overwrite files of these packages"
     for code, text, find in (
         ("new-module", "New top-level module", python.find_top_modules),
         ("new-command", "New command installed by the package", _find_commands),
-        (
-            "overwrites",
-            "The package can now overwrite files of these packages",
-            debian.find_replaced_packages,
-        ),
+        ("overwrites", overwrites, debian.find_replaced_packages),
     ):
         if names := sorted(find(both.new) - find(both.old)):
             yield warning(code, text, names)
@@ -391,9 +383,8 @@ def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
     known = {tuple(map(drop_numbers, setting)) for setting in containers.find_settings(both.old)}
     if not both.has_baseline:  # Every image has a platform, so only a change of platform is unusual.
         known.add(("setting", "Platform", drop_numbers(both.new.settings.get("Platform", ""))))
-    added = [
-        item for item in containers.find_settings(both.new) if tuple(map(drop_numbers, item)) not in known
-    ]
+    settings = containers.find_settings(both.new)
+    added = [setting for setting in settings if tuple(map(drop_numbers, setting)) not in known]
     names = [f"{name}: {value}" for _, name, value in added]
     old_user, user = (inventory.settings.get("User", "") for inventory in (both.old, both.new))
     # Report any change of user: a different name or ID can also mean root, and a different group can own the
@@ -413,12 +404,9 @@ def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
     old, new = both.old, both.new
     if new.format is not ArchiveFormat.IMAGE or new.incomplete:
         return
+    default = DEFAULT_DIRECTORY_MODE
     modes = [
-        (
-            f"{name}/",
-            old.directories.get(name, DEFAULT_DIRECTORY_MODE),
-            new.directories.get(name, DEFAULT_DIRECTORY_MODE),
-        )
+        (f"{name}/", old.directories.get(name, default), new.directories.get(name, default))
         for name in sorted(new.directories.keys() | (old.directories.keys() & set(map(dirname, new.files))))
     ]
     modes += [

@@ -100,11 +100,8 @@ class _Reader:
         return self._at == len(self._data)
 
     def read_inventory(self) -> Inventory:
-        format_, incomplete, top_directory = (
-            ArchiveFormat(self._read_text()),
-            self._read_text(),
-            self._read_text(),
-        )
+        format_ = ArchiveFormat(self._read_text())
+        incomplete, top_directory = self._read_text(), self._read_text()
         texts, settings, directories = self._read_texts(), self._read_texts(), self._read_texts()
         lists = [tuple(self._read_names()) for _ in range(6)]
         outside, duplicates, misleading, unread, addresses, abilities = lists

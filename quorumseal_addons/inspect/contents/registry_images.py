@@ -173,14 +173,7 @@ def _list_images(artifacts: Sequence[LocalFile]) -> tuple[RequestedImage, ...]:
 
 def _find_previous_image(image: RequestedImage, earlier: Sequence[RequestedImage]) -> RequestedImage | None:
     """Return the previous release's image with the same name, or its only image if it had just one."""
-    return next(
-        (
-            requested_image
-            for requested_image in earlier
-            if requested_image.name == image.name or len(earlier) == 1
-        ),
-        None,
-    )
+    return next((old for old in earlier if old.name == image.name or len(earlier) == 1), None)
 
 
 def find_image_changes(old: RegistryImage | None, new: RegistryImage, reader: ImageReader) -> list[Finding]:

@@ -34,10 +34,8 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
         yield fact("baseline", f"The previous release is {baseline.version}")
     for artifact in _files_in(inputs.artifacts):
         found = _compare_file(inputs, artifact, pairs.get(artifact.name), cache, scripted, until)
-        yield from (
-            label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
-            for finding in found
-        )
+        for finding in found:
+            yield label_finding(finding, artifact.name) if len(inputs.artifacts) > 1 else finding
     if any(file.uri for file in inputs.artifacts):
         from quorumseal_addons.inspect.contents.registry_images import compare_images
 
@@ -90,10 +88,8 @@ def match_artifacts(inputs: InspectionInput) -> dict[str, LocalFile]:
     found = {file.name: named[name] for name, file in new.items() if name in named}
     left = [file for file in _files_in(inputs.artifacts) if file.name not in found]
     rest = [file for name, file in named.items() if name not in new]
-    if (
-        len(left) == len(rest) == 1
-        and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix
-    ):
+    is_only_pair = len(left) == len(rest) == 1
+    if is_only_pair and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix:
         found[left[0].name] = rest[0]
     return found
 

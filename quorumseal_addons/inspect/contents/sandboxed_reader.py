@@ -44,13 +44,11 @@ def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool
         until: The deadline, as a value of ``time.monotonic``.
         with_git_digests: Whether to compute Git blob IDs for a comparison with a source repository.
     """
-    answer = _read_sandboxed(
-        path,
-        lambda descriptor, seconds: write_inventory(
-            read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests)
-        ),
-        until,
-    )
+
+    def read(descriptor: int, seconds: float) -> bytes:
+        return write_inventory(read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests))
+
+    answer = _read_sandboxed(path, read, until)
     try:
         return read_inventory_bytes(answer)
     except ValueError:
@@ -99,13 +97,14 @@ def compare_inventories(
     packages_with_scripts: Collection[str] = (),
 ) -> list[Finding]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
-    answer = run_sandboxed(
-        lambda: write_answer(
+
+    def compare() -> bytes:
+        return write_answer(
             find_changes(old, new, source=source, packages_with_scripts=packages_with_scripts)
-        ),
-        memory_bytes=MAX_MEMORY_BYTES,
-        cpu_seconds=_MAX_COMPARING_SECONDS,
-        until=until,
+        )
+
+    answer = run_sandboxed(
+        compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
     )
     try:
         return read_answer(answer)[0] or [UNFINISHED]

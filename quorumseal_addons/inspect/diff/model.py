@@ -68,9 +68,8 @@ class ChangedFile(Frozen):
     def mark(self) -> Severity:
         """The highest severity of the file's warnings, and at least ``UNKNOWN`` if it was not inspected."""
         minimum = Severity.UNKNOWN if self.unread else Severity.FACT
-        return min(
-            [minimum, *(finding.mark for finding in self.warnings)], key=lambda severity: severity.rank
-        )
+        severities = [minimum, *(finding.mark for finding in self.warnings)]
+        return min(severities, key=lambda severity: severity.rank)
 
     @property
     def lines(self) -> Iterator[DiffLine]:
@@ -94,10 +93,8 @@ class ChangedFile(Frozen):
         in_lines = {finding for line in self.lines for finding in line.warnings}
         yield from ((finding.mark, finding.says) for finding in self.warnings if finding not in in_lines)
         if self.old_mode is not None:
-            yield (
-                Severity.FACT,
-                visible(f"Mode changed from {self.old_mode or 'none'} to {self.mode or 'none'}"),
-            )
+            old_mode, new_mode = self.old_mode or "none", self.mode or "none"
+            yield Severity.FACT, visible(f"Mode changed from {old_mode} to {new_mode}")
         elif self.change is ChangeKind.NEW and self.mode not in ("", DEFAULT_FILE_MODE):
             yield Severity.FACT, visible(f"Mode {self.mode}")
         if self.unread:

@@ -90,9 +90,8 @@ class Package(Frozen):
         """Return the contents of the selected files, except those that could not be read."""
         found = read_contents(self.path, self.name, wanted.values(), until=until) if self.path else {}
         texts = {name: found[file.digest] for name, file in wanted.items() if file.digest in found}
-        return texts | {
-            name: f"a link to {file.link}\n".encode() for name, file in wanted.items() if file.link
-        }
+        links = {name: f"a link to {file.link}\n".encode() for name, file in wanted.items() if file.link}
+        return texts | links
 
 
 class DiffBuilder:
@@ -207,15 +206,12 @@ class DiffBuilder:
         self._room -= cost
         file = replace(file, hunks=tuple(tuple(map(locations.annotate_line, hunk)) for hunk in hunks))
         is_minified = any(line.too_long and line.sign == "+" for line in file.lines)
+        line_warnings = (finding for line in file.lines for finding in line.warnings)
         return replace(
             file,
             unread="some lines are minified or too long to read" if is_minified else None,
             is_whole=old is None and file.change is ChangeKind.CHANGED,
-            warnings=tuple(
-                dict.fromkeys(
-                    [*file.warnings, *(finding for line in file.lines for finding in line.warnings)]
-                )
-            ),
+            warnings=tuple(dict.fromkeys([*file.warnings, *line_warnings])),
         )
 
 
@@ -247,16 +243,12 @@ def _list_directories(old: Inventory | None, new: Inventory) -> Iterator[Changed
     for name in names:
         was, now = before.get(name), after.get(name)
         if was != now:
+            change = (
+                ChangeKind.NEW if was is None else ChangeKind.REMOVED if now is None else ChangeKind.CHANGED
+            )
+            old_mode = None if now is None else was
             yield ChangedFile(
-                name=f"{name}/",
-                change=ChangeKind.NEW
-                if was is None
-                else ChangeKind.REMOVED
-                if now is None
-                else ChangeKind.CHANGED,
-                mode=now or "",
-                old_mode=None if now is None else was,
-                has_new_contents=False,
+                name=f"{name}/", change=change, mode=now or "", old_mode=old_mode, has_new_contents=False
             )
 
 
@@ -332,10 +324,8 @@ class _Matcher(SequenceMatcher[str]):
 def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
     """Return the hunks of a diff, each with a few unchanged lines of context."""
     before, after = (_LINE.findall(data.decode("utf-8", "surrogateescape")) for data in (old, new))
-    return tuple(
-        tuple(line for step in hunk for line in _lines_of(before, after, *step))
-        for hunk in _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES)
-    )
+    hunks = _Matcher(before, after, until).get_grouped_opcodes(_CONTEXT_LINES)
+    return tuple(tuple(line for step in hunk for line in _lines_of(before, after, *step)) for hunk in hunks)
 
 
 def _lines_of(
@@ -349,8 +339,6 @@ def _lines_of(
 
 def _line(sign: str, number: int, text: str) -> DiffLine:
     is_long = len(text) > MAX_LINE_CHARS
-    return (
-        DiffLine(sign, number, text[:_BEGINNING_CHARS], len(text))
-        if is_long
-        else DiffLine(sign, number, text)
-    )
+    if is_long:
+        return DiffLine(sign, number, text[:_BEGINNING_CHARS], len(text))
+    return DiffLine(sign, number, text)

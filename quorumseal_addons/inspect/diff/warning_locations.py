@@ -33,11 +33,8 @@ class WarningLocations:
         for finding in (finding for finding in findings if finding.is_warning):
             bare = replace(finding, quotes=())
             for number, quote in enumerate(finding.quotes):
-                parts = {
-                    quote,
-                    quote.partition(": ")[0],
-                    *(word.removeprefix("./") for word in quote.split()),
-                }
+                paths = (word.removeprefix("./") for word in quote.split())
+                parts = {quote, quote.partition(": ")[0], *paths}
                 for name in parts & self._by_name.keys():
                     self._by_name[name].append(bare)
                 words = set(_WORD.findall(quote.lower()))
@@ -55,12 +52,8 @@ class WarningLocations:
         if line.sign != "+":
             return line
         words = set(_WORD.findall(line.text.lower())) if self._by_word else set()
-        found = [
-            finding
-            for word in sorted(words)
-            for sought, finding in self._by_word.get(word, ())
-            if sought <= words
-        ]
+        candidates = (candidate for word in sorted(words) for candidate in self._by_word.get(word, ()))
+        found = [finding for sought, finding in candidates if sought <= words]
         if self._by_ability:
             abilities = find_abilities(line.text.encode(errors="replace"), ())
             found += [finding for ability, finding in self._by_ability.items() if ability in abilities]

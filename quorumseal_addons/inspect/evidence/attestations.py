@@ -122,8 +122,5 @@ def _read_test_result(predicate: JsonNode) -> EvidenceReport:
 
 def _read_summary(predicate: JsonNode) -> EvidenceReport:
     result, verifier = predicate.text("verificationResult"), predicate.part("verifier").text("id")
-    return EvidenceReport(
-        topic=EvidenceKind.SUMMARY,
-        text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} reports {quoted(result)}",
-        passed=result == "PASSED",
-    )
+    text = f"{quoted(verifier) if verifier else 'an unnamed verifier'} reports {quoted(result)}"
+    return EvidenceReport(topic=EvidenceKind.SUMMARY, text=text, passed=result == "PASSED")

@@ -98,10 +98,7 @@ def _evaluate_scans(
         result = _evaluate_report(report, artifacts)
         if result.outcome is CheckOutcome.PASS:
             # The SBOM of a multi-platform image names one platform. Grype names both it and the whole image.
-            has_packages = any(
-                not evidence_report.about or evidence_report.about & (digests | report.about)
-                for evidence_report in sboms
-            )
+            has_packages = any(not sbom.about or sbom.about & (digests | report.about) for sbom in sboms)
             outcome, caveat = _assess_scan_quality(report, at, has_packages=has_packages or report.count > 0)
             result = replace(result, outcome=outcome, text=result.text + caveat)
         results.append(replace(result, details=tuple(_describe_severe(report, vex_claims, requester))))

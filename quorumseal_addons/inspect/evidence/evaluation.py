@@ -52,9 +52,8 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
         findings, lists = _read_claims(inputs, files, _load(earlier), artifacts, until)
     except ValueError:
         return EvidenceEvaluation(findings=(_UNREADABLE,))
-    passed = {finding.code for finding in findings if finding.mark is Severity.CLAIM} & (
-        CHECKS - {PROVENANCE}
-    )
+    claimed = {finding.code for finding in findings if finding.mark is Severity.CLAIM}
+    passed = claimed & (CHECKS - {PROVENANCE})
     if signed := [data for name in lists.get("signed", ()) if (data := files.get(name))]:
         from quorumseal_addons.inspect.evidence.provenance import evaluate_provenance
 
@@ -65,10 +64,9 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed build provenance is attached"))
+    scripted = frozenset(lists.get("scripted", ()))
     return EvidenceEvaluation(
-        findings=tuple(findings),
-        passed=frozenset(passed),
-        packages_with_scripts=frozenset(lists.get("scripted", ())),
+        findings=tuple(findings), passed=frozenset(passed), packages_with_scripts=scripted
     )
 
 

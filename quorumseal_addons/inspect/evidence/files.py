@@ -43,9 +43,8 @@ def read_file(data: bytes) -> EvidenceReport:
         return _limit(read_junit(data))
     if not beginning.startswith(b"{"):
         return UNSUPPORTED_REPORT
-    attestations = (
-        node for document in read_documents(data) for node in list_attestations(JsonNode(document))
-    )
+    documents = map(JsonNode, read_documents(data))
+    attestations = (node for document in documents for node in list_attestations(document))
     reports = [_limit(read_attestation(node)) for node in islice(attestations, MAX_REPORTS)]
     if next(attestations, None) is not None:
         raise UnreadableEvidenceError(f"the file contains more than {MAX_REPORTS} reports")

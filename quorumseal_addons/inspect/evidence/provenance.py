@@ -117,11 +117,7 @@ def select_builds(
         ProvenanceError: No build matches.
     """
     tag = re.compile(rf"refs/tags/(?:.*[-_/@])?v?{re.escape(version.removeprefix('v'))}")
-    named = [
-        provenance
-        for provenance in builds
-        if tag.fullmatch(provenance.ref) or not provenance.ref.startswith("refs/tags/")
-    ]
+    named = [build for build in builds if tag.fullmatch(build.ref) or not build.ref.startswith("refs/tags/")]
     if not named:
         raise ProvenanceError(
             f"built from {describe_ref(builds[0].ref)}, but the requested version is {shell_quote(version)}"
@@ -175,11 +171,7 @@ def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -
             f"{describe_ref(ref) if ref else 'tags'}"
         )
     return VerifiedProvenance(
-        about=about,
-        repository=repository,
-        ref=build[_REF],
-        commit=build[_COMMIT],
-        builder=build[_RUNNER],
+        about=about, repository=repository, ref=build[_REF], commit=build[_COMMIT], builder=build[_RUNNER]
     )
 
 

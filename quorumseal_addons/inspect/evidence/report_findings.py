@@ -109,11 +109,9 @@ def _compare_tests(
             "tests-old", f"Outdated test reports, from before {baseline.version} was requested", old
         )
     if unread := list_unread(earlier):
-        yield warning(
-            "baseline-evidence", f"Cannot read the evidence of {baseline.version} for comparison", unread
-        )
+        says = f"Cannot read the evidence of {baseline.version} for comparison"
+        yield warning("baseline-evidence", says, unread)
     now, before = count_tests(evidence), count_tests(earlier)
     if 0 < now < before * _MIN_TEST_RATIO:
-        yield warning(
-            "tests-fewer", f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
-        )
+        says = f"Only {now:,} tests ran, compared with {before:,} for {baseline.version}"
+        yield warning("tests-fewer", says)

@@ -74,11 +74,8 @@ def read_npm_lock(document: JsonNode) -> EvidenceReport:
     if not packages:
         return replace(report, text="no packages listed; the lock file may be from an older version of npm")
     run = f"{len(scripted)} with an install script"
-    return replace(
-        report,
-        text=f"{count_text(len(packages), 'package')}, {run}",
-        packages_with_scripts=frozenset(scripted),
-    )
+    text = f"{count_text(len(packages), 'package')}, {run}"
+    return replace(report, text=text, packages_with_scripts=frozenset(scripted))
 
 
 def _report_packages(packages: int, about: frozenset[str] = frozenset()) -> EvidenceReport:

@@ -274,9 +274,8 @@ def check_is_no_image(stream: BoundedStream, collector: FileCollector) -> None:
     Runtimes ignore additional files, so one such file would otherwise keep the layers from being inspected.
     """
     names = collector.files.keys()
-    has_layout = "oci-layout" in names or (
-        "index.json" in names and any(name.partition("/")[0] == "blobs" for name in names)
-    )
+    has_blobs = any(name.partition("/")[0] == "blobs" for name in names)
+    has_layout = "oci-layout" in names or ("index.json" in names and has_blobs)
     has_oldest_format = "repositories" in names or any(map(_OLDEST_FORMAT.fullmatch, names))
     if (
         has_layout

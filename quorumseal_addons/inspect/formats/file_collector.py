@@ -172,19 +172,17 @@ class FileCollector:
                 text += data
         if read != size:
             raise UnreadableArtifactError("a file in the archive does not have its declared size")
-        self.add(
-            name,
-            ContainedFile(
-                size=size,
-                digest=digest.hexdigest(),
-                git_digest=git_digest.hexdigest() if git_digest else "",
-                is_program=_PROGRAMS.match(head) is not None,
-                is_set_uid=runs_as_owner,
-                longest_line=facts.longest_line,
-                has_hidden_text=facts.has_hidden_text,
-                mode=mode,
-            ),
+        file = ContainedFile(
+            size=size,
+            digest=digest.hexdigest(),
+            git_digest=git_digest.hexdigest() if git_digest else "",
+            is_program=_PROGRAMS.match(head) is not None,
+            is_set_uid=runs_as_owner,
+            longest_line=facts.longest_line,
+            has_hidden_text=facts.has_hidden_text,
+            mode=mode,
         )
+        self.add(name, file)
         if len(self.addresses) < MAX_ADDRESSES and not is_test(name):
             self.addresses |= facts.addresses
         if needs_contents:

@@ -84,8 +84,5 @@ def list_changed_settings(old: Inventory, new: Inventory) -> list[str]:
     """Return every setting that differs, even if it was removed or differs only in a number."""
     before, now = list_all_settings(old), list_all_settings(new)
     names = sorted(before.keys() | now.keys(), key=lambda name: (bool(_DESCRIPTIVE.match(name)), name))
-    return [
-        f"{name}: {now.get(name, 'none')} (was {before.get(name, 'none')})"
-        for name in names
-        if before.get(name) != now.get(name)
-    ]
+    changed = [name for name in names if before.get(name) != now.get(name)]
+    return [f"{name}: {now.get(name, 'none')} (was {before.get(name, 'none')})" for name in changed]

@@ -54,9 +54,8 @@ def drop_numbers(text: str) -> str:
 def find_new_lines(old: str, new: str) -> tuple[str, ...]:
     """Return the lines that were added to a script, ignoring comments and changes to numbers only."""
     known = {drop_numbers(line.strip()) for line in old.splitlines()}
-    lines = [
-        line for line in map(str.strip, new.splitlines()) if line and (line[0] != "#" or line[:2] == "#!")
-    ]
+    stripped = map(str.strip, new.splitlines())
+    lines = [line for line in stripped if line and (line[0] != "#" or line[:2] == "#!")]
     return tuple(line for line in lines if drop_numbers(line) not in known and not _LIST.fullmatch(line))
 
 

@@ -69,9 +69,8 @@ def sign_platform_files(
         metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
         check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])
         images = [image.pinned for image in images_in(request.artifacts)]
-        require(
-            all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images), "sign.image"
-        )
+        are_pinned = all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images)
+        require(are_pinned, "sign.image")
         copies = _extract_approved_files(incoming, request, Path(scratch))
         # Verify again, because a caller could delay the upload until after the release has been revoked.
         open_sign_request(sign_request, directory, key.public, at=clock())
@@ -90,9 +89,8 @@ def sign_platform_files(
         # Verify a third time, because the release could also have been revoked while the script was running.
         open_sign_request(sign_request, directory, key.public, at=clock())
 
-        output_files = {subject.name: path for subject, path in results} | {
-            name: Path(scratch, name) for name in metadata_names
-        }
+        output_files = {subject.name: path for subject, path in results}
+        output_files |= {name: Path(scratch, name) for name in metadata_names}
         output_files[metadata_names[0]].write_bytes(sign_request.bundle)
         output_files[metadata_names[1]].write_bytes(write_statement(request, shipped, key))
         write_archive(output_files, output)
@@ -140,10 +138,8 @@ def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
         result_name = (
             last + file.path.removeprefix(copy.name) if file.path.startswith(copy.name) else file.path
         )
-        yield (
-            Subject(name=parent + slash + result_name, digest=Sha256(sha256=file.sha256)),
-            copy.parent / file.path,
-        )
+        result = Subject(name=parent + slash + result_name, digest=Sha256(sha256=file.sha256))
+        yield result, copy.parent / file.path
 
 
 LOG_NAME: Final = "signed.log"

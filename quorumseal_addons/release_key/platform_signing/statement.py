@@ -63,9 +63,8 @@ def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tu
     statement = read_payload_about(envelope.payload, {DerivationStatement: shipped})
     is_same_release = (statement.request, statement.approved) == (request.digest, files_in(request.artifacts))
     # Without this check, the key alone could omit a file and pass off the rest as the complete release.
-    is_complete = {subject.name for subject in statement.approved} <= {
-        subject.name for subject in files_in(shipped)
-    }
+    shipped_names = {subject.name for subject in files_in(shipped)}
+    is_complete = {subject.name for subject in statement.approved} <= shipped_names
     if not is_same_release or not is_complete or request.action is not Action.RELEASE:
         reason = "the platform-signed files do not cover this whole release, or it is a break-glass release"
         raise UserFacingError("copies.other", reason, "Download all files of the release again.")

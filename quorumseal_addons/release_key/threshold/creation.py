@@ -68,10 +68,8 @@ def create_threshold_key(options: HolderOptions, products: frozenset[str]) -> No
     needed, one_administrator = options.threshold or 0, options.one_administrator or frozenset()
     with open_host(options) as host:
         with host.log() as (state, _):
-            config, former = (
-                policy_config_of(state.root, state.policy),
-                require_readable(state.settings).holders,
-            )
+            config = policy_config_of(state.root, state.policy)
+            former = require_readable(state.settings).holders
         check_holder_options(names, needed, one_administrator, state.policy)
         if host.name not in config.root:
             reason = "Only a policy administrator can propose a release key"
@@ -111,12 +109,8 @@ def check_holder_options(
 
 
 def _products_of(key: str, policy: Policy) -> frozenset[str]:
-    return frozenset(
-        name
-        for release_key in policy.release_keys
-        if release_key.key.id == key
-        for name in release_key.products
-    )
+    listings = (release_key for release_key in policy.release_keys if release_key.key.id == key)
+    return frozenset(name for release_key in listings for name in release_key.products)
 
 
 def _request_key(host: AgentHost, request: KeyGenerationRequest) -> ThresholdKey:

@@ -120,9 +120,7 @@ class ThresholdKey(JsonObject):
     """One signature per holder, in order, confirming that they saw these contributions and a valid share."""
 
     def __post_init__(self) -> None:
-        expected = [
-            (participant.name, self.plan.needed, len(self.plan.holders)) for participant in self.plan.dealers
-        ]
+        expected = [(dealer.name, self.plan.needed, len(self.plan.holders)) for dealer in self.plan.dealers]
         if expected != [
             (contribution.dealer, len(contribution.commitments), len(contribution.shares))
             for contribution in self.dealings
@@ -154,10 +152,7 @@ class ThresholdKey(JsonObject):
         params = self.plan
         if params.old_holders:
             return _HANDED_ON + self.digest.encode()
-        agents = [
-            AgentKey(name=participant.name, key=Key.of(participant.agent_key))
-            for participant in params.holders
-        ]
+        agents = [AgentKey(name=holder.name, key=Key.of(holder.agent_key)) for holder in params.holders]
         key = Key.of(self.public_key).id
         return share_confirmation_message(params.organisation, key, params.needed, agents, self.digest)
 
@@ -241,12 +236,9 @@ def _deal(
     message = b"".join((context, *commitments, *shares))
     proof_round = SigningRound(commitments[0], message, {1: nonces.commitment})
     proof = proof_round.aggregate({1: proof_round.sign_share(1, secret, nonces)})
+    signature = agent.sign(_DEALING + proof)
     return DkgContribution(
-        dealer=dealer,
-        commitments=commitments,
-        shares=shares,
-        proof=proof,
-        signature=agent.sign(_DEALING + proof),
+        dealer=dealer, commitments=commitments, shares=shares, proof=proof, signature=signature
     )
 
 
@@ -264,9 +256,7 @@ def check_contribution(
     Args:
         old: For a reshare, the previous record of the key. The dealer's secret must match their old share.
     """
-    dealer = next(
-        (participant for participant in params.dealers if participant.name == contribution.dealer), None
-    )
+    dealer = next((dealer for dealer in params.dealers if dealer.name == contribution.dealer), None)
     if dealer is None:
         raise ThresholdKeyError(f"{contribution.dealer} is not a dealer for this key")
     if (len(contribution.commitments), len(contribution.shares)) != (params.needed, len(params.holders)):
@@ -274,10 +264,8 @@ def check_contribution(
     for commitment in contribution.commitments:
         check_point(commitment)
     secret = PublicKey.from_raw(Scheme.ED25519, contribution.commitments[0])
-    secret.verify(
-        contribution.proof,
-        b"".join((_context_of(params, contribution.dealer), *contribution.commitments, *contribution.shares)),
-    )
+    context = _context_of(params, contribution.dealer)
+    secret.verify(contribution.proof, b"".join((context, *contribution.commitments, *contribution.shares)))
     dealer.agent_key.verify(contribution.signature, _DEALING + contribution.proof)
     if old is not None:
         expected = multiply_point(

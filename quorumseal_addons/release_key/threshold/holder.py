@@ -66,11 +66,9 @@ class StoredShares:
 
     def find_key(self) -> ThresholdKey | None:
         """Return the stored record of the threshold key, or None if there is no stored record."""
-        return (
-            read_threshold_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
-            if self._record_file.exists()
-            else None
-        )
+        if not self._record_file.exists():
+            return None
+        return read_threshold_key(read_bytes(str(self._record_file), DEFAULT_MAX_BYTES))
 
     def save_key(self, record: ThresholdKey) -> None:
         """Store the record of a threshold key, replacing any previous record."""
@@ -116,10 +114,8 @@ class KeyShareHolder:
         if not isinstance(key, Ed25519PrivateKey):
             raise ThresholdKeyError("a key share requires an agent key that is an Ed25519 key in a file")
         self._host, self._now, self._key = host, now, key
-        self._storage, self._me = (
-            StoredShares(host.directory),
-            Participant(name=host.name, agent=key.public.raw),
-        )
+        self._storage = StoredShares(host.directory)
+        self._me = Participant(name=host.name, agent=key.public.raw)
         self._nonces: tuple[Nonces, datetime] | None = None
         self._load_share(self._storage.find_key())
 
@@ -246,15 +242,11 @@ def _check_params(params: DkgParams, state: LogState) -> None:
 
 def _check_signers(request: PartialSignRequest, record: ThresholdKey, state: LogState) -> None:
     """Check that the signers are distinct, meet the threshold, and are holders under the active policy."""
-    holders, numbers = (
-        require_readable(state.settings).holders,
-        [commitment.number for commitment in request.signers],
-    )
+    holders = require_readable(state.settings).holders
+    numbers = [commitment.number for commitment in request.signers]
     if holders is None or not is_in_use(record, state.policy) or request.shares != record.digest:
         raise ThresholdKeyError("the request does not match this agent's share of the policy's release key")
-    signers = [
-        participant for number, participant in enumerate(record.plan.holders, start=1) if number in numbers
-    ]
+    signers = [holder for number, holder in enumerate(record.plan.holders, start=1) if number in numbers]
     if len(signers) != len(numbers) or len(signers) < max(holders.needed, record.plan.needed):
         raise ThresholdKeyError("the request lists too few signers, or a duplicate or unknown signer")
     if not {*signers} <= {*list_holders(state.policy, holders.names)}:

@@ -177,9 +177,8 @@ class ThresholdKeyManager:
         unused = [key_id for key_id in (*before, newest) if key_id not in used]
         for key_id in unused[:-MAX_UNUSED_KEYS]:
             self._host.put_value(HOLDER_POLL_RPC, key_id, None)
-        self._host.put_value(
-            HOLDER_POLL_RPC, f"made for {administrator}", " ".join(unused[-MAX_UNUSED_KEYS:]).encode()
-        )
+        value = " ".join(unused[-MAX_UNUSED_KEYS:]).encode()
+        self._host.put_value(HOLDER_POLL_RPC, f"made for {administrator}", value)
 
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
         """Send the key's record to holders who lack it, and store any newer record that they return.
@@ -187,10 +186,8 @@ class ThresholdKeyManager:
         This delivers new shares to the holders, and recovers the record after a database restore.
         """
         record, now = self._find_key(key), time.monotonic()
-        digest, expected = (
-            record and record.digest,
-            record.plan.holders if record else list_holders(policy, names),
-        )
+        digest = record and record.digest
+        expected = record.plan.holders if record else list_holders(policy, names)
         differing = []
         for participant, shares in self._polls.list_present().items():
             was, again_at = self._compared.get(participant, (None, 0.0))

@@ -99,10 +99,8 @@ class HolderPollQueue:
 
     def enter(self, call: AddOnCall) -> "Future[bytes]":
         """Handle a poll: record the agent's previous response, and return a future for its next request."""
-        holder, message = (
-            Participant(name=call.caller, agent=call.key.raw),
-            read_object(call.message, HolderPoll),
-        )
+        holder = Participant(name=call.caller, agent=call.key.raw)
+        message = read_object(call.message, HolderPoll)
         if message.shares:
             # Reject an invalid commitment now. Otherwise, it would make the honest holders refuse to sign.
             read_commitment(message.commitment or b"")
@@ -129,25 +127,14 @@ class HolderPollQueue:
         """
 
         def find_ready() -> list[Participant]:
-            calls = (
-                (participant, self._waiting[participant])
-                for participant in holders
-                if participant in self._waiting
-            )
-            return [
-                participant
-                for participant, call in calls
-                if not call.request.done() and shares in (None, call.shares)
-            ]
+            calls = ((holder, self._waiting[holder]) for holder in holders if holder in self._waiting)
+            unanswered = ((holder, call) for holder, call in calls if not call.request.done())
+            return [holder for holder, call in unanswered if shares in (None, call.shares)]
 
         with self._changed:
             self._changed.wait_for(lambda: len(find_ready()) >= count, seconds)
             ready = find_ready()[:count]
-            return (
-                {participant: self._waiting.pop(participant) for participant in ready}
-                if len(ready) == count
-                else {}
-            )
+            return {holder: self._waiting.pop(holder) for holder in ready} if len(ready) == count else {}
 
     def ask(
         self, taken: Mapping[Participant, PendingPoll], request: HolderRequest

@@ -56,19 +56,12 @@ def make_key(polls: HolderPollQueue, params: DkgParams, old: ThresholdKey | None
         participant: _find_contribution(params, participant.name, response, old)
         for participant, response in _ask_all(polls, params.dealers, HolderRequest(deal=params)).items()
     }
-    _require_none(
-        {
-            participant.name: HolderFailure.LIED
-            for participant, contribution in contributions.items()
-            if contribution is None
-        }
-    )
+    invalid = [dealer.name for dealer, contribution in contributions.items() if contribution is None]
+    _require_none(dict.fromkeys(invalid, HolderFailure.LIED))
     record = ThresholdKey(plan=params, dealings=tuple(filter(None, map(contributions.get, params.dealers))))
     responses = _ask_all(polls, params.holders, HolderRequest(confirm=record))
-    record = replace(
-        record,
-        confirmations=tuple(responses[participant].confirmation or b"" for participant in params.holders),
-    )
+    confirmations = tuple(responses[holder].confirmation or b"" for holder in params.holders)
+    record = replace(record, confirmations=confirmations)
     _require_none(dict.fromkeys(record.find_unconfirmed(), HolderFailure.LIED))
     return record
 
@@ -82,12 +75,9 @@ def reshare_key(
     responses = polls.ask(polls.take(ready, len(ready), seconds=HOLDERS_SECONDS), HolderRequest(agree=params))
     agreeing = [participant for participant, response in responses.items() if response.agrees]
     if len(agreeing) < old.plan.needed:
-        others = (participant for participant in remaining if participant not in agreeing)
+        others = (holder for holder in remaining if holder not in agreeing)
         raise holders_error(
-            {
-                participant: HolderFailure.UNDECIDED if participant in responses else HolderFailure.AWAY
-                for participant in others
-            }
+            {other: HolderFailure.UNDECIDED if other in responses else HolderFailure.AWAY for other in others}
         )
     # The dealers are chosen at random. With a fixed choice, a holder who agrees but never contributes could
     # block the reshare forever.
@@ -194,22 +184,18 @@ class ThresholdSigner:
         numbers = {participant: self._record.plan.number_of(participant.name) for participant in taken}
         commitments = {numbers[participant]: call.commitment for participant, call in taken.items()}
         signing = SigningRound(self.public.raw, message, commitments)
+        signers = tuple(
+            NonceCommitment(number=number, commitment=points) for number, points in commitments.items()
+        )
         request = PartialSignRequest(
-            shares=self._record.digest,
-            request=self._request,
-            message=digest_of(message),
-            signers=tuple(
-                NonceCommitment(number=number, commitment=points) for number, points in commitments.items()
-            ),
+            shares=self._record.digest, request=self._request, message=digest_of(message), signers=signers
         )
         started, responses = time.monotonic(), self._polls.ask(taken, HolderRequest(sign=request))
         parts = {participant: answer.part for participant, answer in responses.items() if answer.part}
         if len(parts) == len(taken):
             self._delays[[*responses][-1]] += time.monotonic() - started
             with suppress(QuorumsealError):  # Verifying the sum is much faster than verifying every share.
-                signature = signing.aggregate(
-                    {numbers[participant]: part for participant, part in parts.items()}
-                )
+                signature = signing.aggregate({numbers[holder]: part for holder, part in parts.items()})
                 self.public.verify(signature, message)
                 self.honest.update(parts)
                 return signature

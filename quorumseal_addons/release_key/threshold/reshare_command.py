@@ -55,10 +55,8 @@ class Options(HolderOptions):
 def run(options: Options) -> int:
     with open_host(options) as host:
         with host.log() as (state, history):
-            holders, policies = (
-                require_readable(state.settings).holders,
-                [policy.policy for policy in all_policies(history)],
-            )
+            holders = require_readable(state.settings).holders
+            policies = [policy.policy for policy in all_policies(history)]
         if holders is None:
             reason = "The policy has no threshold release key, so there is nothing to reshare"
             command = "quorumseal release-key create --help"

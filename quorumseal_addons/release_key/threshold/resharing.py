@@ -38,10 +38,8 @@ def is_in_use(record: ThresholdKey, policy: Policy) -> bool:
 def matches_policy(params: DkgParams, policy: Policy) -> bool:
     """Return whether the DKG parameters have exactly the holders and threshold that ``policy`` specifies."""
     holders = require_settings(policy).holders
-    return (holders and (list_holders(policy, holders.names), holders.needed)) == (
-        params.holders,
-        params.needed,
-    )
+    required = holders and (list_holders(policy, holders.names), holders.needed)
+    return required == (params.holders, params.needed)
 
 
 def is_newer(record: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]) -> bool:
@@ -69,6 +67,5 @@ def check_key_record(record: ThresholdKey, policies: Sequence[Policy]) -> None:
         raise ThresholdKeyError("the received shares do not belong to the policy's release key")
     record.check_confirmations()
     for contribution in record.dealings:
-        check_contribution(
-            record.plan, contribution
-        )  # Otherwise, holders could forge a record for any public key.
+        # Without this check, holders could forge a record for any public key.
+        check_contribution(record.plan, contribution)
