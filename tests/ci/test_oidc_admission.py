@@ -25,7 +25,7 @@ from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.messages import SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci import oidc_admission
-from quorumseal_addons.ci.job_resumption import JobResumer
+from quorumseal_addons.ci.oidc_admission import JobResumer
 from quorumseal_addons.ci.oidc_token import JobRequestParams
 from tests.harness.documents import HOUR, rejection, subject
 from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, error_of, now

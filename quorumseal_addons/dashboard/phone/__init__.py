@@ -6,6 +6,6 @@
 file. The file must be hosted separately from the coordinator, because whoever serves it controls what an
 approver sees before signing. Agents run ``page_integrity`` about once a day to detect a modified page.
 
-``invitation`` creates the link with which a person joins. ``routes`` and ``handlers`` implement the
-coordinator's HTTP API for the approval page.
+``invitation`` creates the link with which a person joins. ``routes`` implements the coordinator's HTTP API
+for the approval page.
 """

@@ -3,6 +3,8 @@
 
 These endpoints do not use cookies or sessions. A signature identifies the person who approves, rejects, or
 joins, so cross-site request forgery (CSRF) gives an attacker none of the victim's authority.
+
+The functions that implement the endpoints block, so they run in threads.
 """
 
 import asyncio
@@ -10,7 +12,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from http import HTTPStatus
-from typing import Final, TypeAlias, cast
+from typing import Annotated, Final, TypeAlias, cast
 
 from starlette.middleware import Middleware
 from starlette.middleware.cors import CORSMiddleware
@@ -21,16 +23,169 @@ from starlette.routing import Route
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.passkeys import PasskeyHost
 from quorumseal.errors import QuorumsealError, require
-from quorumseal_addons.dashboard.phone import handlers
+from quorumseal.frozen import format_timestamp
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import Base64, encode_base64
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.record import digests_to_read
+from quorumseal.record.requests import record_requests
+from quorumseal.rules import index_keys
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policies import load_policy
+from quorumseal.rules.proposals import open_enrollment
+from quorumseal.rules.state import LogState, get_ceremony_state
+from quorumseal.rules.statements import find_decided_request
+from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.wire.messages import read_object
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
+
+NOT_ASKED: Final = "phone.not_asked"
+"""The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
+_STATUS_BY_VALIDITY: Final = {
+    Validity.GOOD: "published",
+    Validity.PROVISIONAL: "published",
+    Validity.AWAITS_WITNESS: "approved",
+}
+
+TOO_LARGE: Final = "phone.too_large"
+MAX_BODY_VALUES: Final = 32
+"""The page sends a few fixed fields whose values are base64 strings, so an honest body has about ten."""
+MAX_ENROLLMENT_BYTES: Final = 8 << 10
+"""An enrollment names its own keys, so it must be parsed before its signatures can be verified."""
+
+Answer: TypeAlias = dict[str, JsonValue]
+
+
+class SignedSubmission(JsonObject):
+    """The body of a POST request from the approval page: a signed envelope and its attachments."""
+
+    envelope: Envelope
+    attachments: Annotated[tuple[Base64, ...], Bounds(0, 2)]
+
+
+def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
+    """Return a request's signed documents, which the page verifies, and its status, which the page cannot.
+
+    The request's digest acts as an access token, because only notification links contain the digest of an
+    open request. A published bundle reveals the digest, so attachments are not returned after a request ends.
+
+    Args:
+        host: The coordinator.
+        page: The origin of the approval page.
+        request: The digest of the request.
+        name: The approver, who must have an unblocked passkey for that origin.
+    """
+    with host.log() as (state, history):
+        ceremony = _find_ceremony(request, state, history)
+        signers = ceremony.ceremony.policy.signers
+        keys = (key for signer in signers if signer.name == name for key in signer.keys)
+        require(any(_is_passkey_for(page, key, state) for key in keys), NOT_ASKED)
+        ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
+        records = record_requests(ceremonies, {}, state, history, AttachmentSet({}), at=host.now())
+        record = next(record for record in records if record.digest == request)
+        signed = load_policy(history, ceremony.request.policy).signed
+        status = "open" if record.is_open else _final_status_of(ceremony, host, state, history)
+    attachments = host.attachments(digests_to_read([ceremony])) if record.is_open else {}
+    decisions = (
+        read_body(logged.entry, Envelope).to_json()
+        for logged, decision in zip(ceremony.chain[1:], ceremony.ceremony.decisions, strict=False)
+        if not (isinstance(decision.decision, Approval) and decision.key.id in state.blocked)
+    )
+    return {
+        "root": encode_base64(signed.roots[-1].payload),
+        "policy": encode_base64(signed.policy.payload),
+        "request": read_body(ceremony.chain[0].entry, Envelope).to_json(),
+        "decisions": [*decisions],
+        "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
+        "state": status,
+        "until": format_timestamp(record.commits_at or record.deadline),
+        "ratifies": record.ratifies,
+        "missing": record.missing,
+        "awaits": [*record.awaits],
+    }
+
+
+def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
+    """Submit an approval or rejection that a passkey of the active policy has signed.
+
+    Anyone can call this, so the signature is verified before the payload is parsed.  A decision that is
+    already in the log does not reach the writer again, because anyone can copy one from a public bundle.
+    """
+    sent = _read_signed(body)
+    envelope = sent.envelope
+    with host.log() as (state, history):
+        signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+        require(any(_is_passkey_for(page, signer.key, state) for signer in signers), NOT_ASKED)
+        ceremony = _find_ceremony(find_decided_request(envelope.payload) or "", state, history)
+    if not ceremony.has_decision(digest_of(envelope.payload)):
+        require(ceremony.ending is None, "ceremony.ended", release=ceremony.release)
+        host.submit(envelope, [Attachment(data=attachment) for attachment in sent.attachments])
+    return {}
+
+
+def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
+    """Raise an error if an invitation is no longer valid, so that the page creates no useless passkey."""
+    host.check_invitation(key_id)
+    return {}
+
+
+def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
+    """Submit the enrollment of a new passkey, which must also be signed with the key of an invitation."""
+    require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
+    envelope = _read_signed(body).envelope
+    enrollment = open_enrollment(envelope)
+    require(enrollment.agent_key is None, "enrollment.keys")
+    try:
+        host.check_invitation(enrollment.voucher.id)  # Uninvited callers must not reach the log writer.
+    except QuorumsealError as error:
+        if error.code != "invitation.used":  # The same passkey may be retrying after a lost response.
+            raise
+    host.enroll(envelope)
+    return {}
+
+
+def _read_signed(body: bytes) -> SignedSubmission:
+    """Parse an unauthenticated request body.
+
+    The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
+    Without this limit, a few requests per second would use up the CPU and keep vetoes from arriving.
+    """
+    require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
+    return read_object(body, SignedSubmission)
+
+
+def _find_ceremony(request: str, state: LogState, history: LogHistory) -> CeremonyState:
+    require(bool(history.find(index_keys.ceremony(request), newest=1)), NOT_ASKED)
+    return get_ceremony_state(request, state, history)
+
+
+def _is_passkey_for(page: str, key: Key, state: LogState) -> bool:
+    return key.is_passkey and key.application == page and key.id not in state.blocked
+
+
+def _final_status_of(ceremony: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+    if not ceremony.is_committed:
+        return "ended"
+    if not ceremony.request.action.releases:
+        return "stopping"
+    return _STATUS_BY_VALIDITY.get(validity_of(ceremony, state, history, at=host.now()).condition, "stopped")
+
 
 MAX_BODY_BYTES: Final = 1 << 20
 """Enough for the largest possible approval, including its findings and reason, in base64."""
 MAX_BODY_SECONDS: Final = 15.0
 _TRANSIENT_CODE_PREFIXES: Final = (BUSY, "coordinator.", "storage.", "limit.")
 
-_Handler: TypeAlias = Callable[[Mapping[str, str], bytes], handlers.Answer]
+_Handler: TypeAlias = Callable[[Mapping[str, str], bytes], Answer]
 
 
 def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads: RenderPool) -> list[Route]:
@@ -39,14 +194,12 @@ def routes(subscriber_host: SubscriberHost, settings: DashboardSettings, threads
         return []
     host = cast("PasskeyHost", subscriber_host)  # The coordinator's host object implements both protocols.
     endpoints: dict[tuple[str, str], _Handler] = {
-        ("GET", "requests/{digest}/{name}"): lambda path, _: handlers.read_request(
+        ("GET", "requests/{digest}/{name}"): lambda path, _: read_request(
             host, page, f"sha256:{path['digest']}", path["name"]
         ),
-        ("POST", "decisions"): lambda _, body: handlers.take_decision(host, page, body),
-        ("GET", "invitations/{key}"): lambda path, _: handlers.check_invitation(
-            host, f"sha256:{path['key']}"
-        ),
-        ("POST", "enrollments"): lambda _, body: handlers.take_enrollment(host, body),
+        ("POST", "decisions"): lambda _, body: take_decision(host, page, body),
+        ("GET", "invitations/{key}"): lambda path, _: check_invitation(host, f"sha256:{path['key']}"),
+        ("POST", "enrollments"): lambda _, body: take_enrollment(host, body),
     }
     cors = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
     route = partial(Route, middleware=[cors])
@@ -85,5 +238,5 @@ async def _read_body(request: Request) -> bytes:
     async with asyncio.timeout(MAX_BODY_SECONDS):
         async for chunk in request.stream():
             body += chunk
-            require(len(body) <= MAX_BODY_BYTES, handlers.TOO_LARGE)
+            require(len(body) <= MAX_BODY_BYTES, TOO_LARGE)
     return bytes(body)

@@ -167,8 +167,8 @@ class SecurityMiddleware:
 
         response: ASGIApp = self._app
         if _host(Headers(scope=scope).get("host", "")) not in self._hosts:
-            message = "Unknown host name. Ask the operator for the dashboard's URL.\n"
-            response = PlainTextResponse(message, 421)
+            advice = "Unknown host name. Ask the operator for the dashboard's URL.\n"
+            response = PlainTextResponse(advice, 421)
         elif ".." in scope["path"].split("/"):  # A proxy may have authorized only the normalized path.
             response = PlainTextResponse("Page not found.\n", 404)
         elif scope["method"] not in METHODS and not any(

@@ -8,7 +8,7 @@ build provenance whose signature has been verified.
 ``EvidenceReport`` (see ``report``). XML is parsed by ``junit``. JSON is parsed by ``json_reader``, unwrapped
 by ``attestations`` if it is an in-toto statement, and passed by ``format_detection`` to
 ``vulnerability_scans`` or ``sbom``. ``checks`` decides from the reports whether the ``tests`` and
-``vulnerabilities`` checks pass, and ``report_findings`` turns the results into findings.
+``vulnerabilities`` checks pass, and turns the results into findings.
 
 Signatures are verified outside the sandbox. ``provenance`` verifies a Sigstore attestation, and requires a
 verified build for every artifact of the release.

@@ -78,9 +78,9 @@ def _read_claims(
     until: float,
 ) -> tuple[list[Finding], dict[str, list[str]]]:
     """Return the findings about the reports, and the names of signed files and of packages with scripts."""
+    from quorumseal_addons.inspect.evidence.checks import find_claims
     from quorumseal_addons.inspect.evidence.files import read_evidence
     from quorumseal_addons.inspect.evidence.report import EvidenceKind, list_reports
-    from quorumseal_addons.inspect.evidence.report_findings import find_claims
 
     def read() -> bytes:
         now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))

@@ -56,8 +56,8 @@ def read_layer(stream: BoundedStream, collector: FileCollector) -> UnpackedLayer
         _check_unambiguous(name or entry.is_directory, "a file outside the root directory")
         _check_unambiguous(not _UNUSUAL_WHITEOUT.search(name) and name != _OPAQUE, "an unusual whiteout")
         _check_unambiguous(not entry.has_overlay_attributes, "an extended attribute for overlayfs")
-        implied = (parent for parent in _list_parents(name) if parent not in collector.directories)
-        layer.implied_directories.update(implied)
+        unlisted = (parent for parent in _list_parents(name) if parent not in collector.directories)
+        layer.implied_directories.update(unlisted)
         if base == _OPAQUE:
             # A runtime that unpacks entry by entry now deletes the subdirectories that had no entry.
             collector.budget.check_time()

@@ -32,7 +32,9 @@ from quorumseal.proofs.strict_json.objects import (
 )
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import MAX_HOLDERS, AgentKey, Confirmation
-from quorumseal_addons.release_key.threshold.ed25519_group import (
+from quorumseal_addons.release_key.threshold.frost import (
+    Nonces,
+    SigningRound,
     ThresholdKeyError,
     add_points,
     add_scalars,
@@ -46,7 +48,6 @@ from quorumseal_addons.release_key.threshold.ed25519_group import (
     multiply_scalars,
     reduce_scalar,
 )
-from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
 
 _CONTEXT_BYTES: Final = 32
 _SCALAR_BYTES: Final = 32

@@ -40,8 +40,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     open_share,
     read_threshold_key,
 )
-from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
-from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
+from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound, ThresholdKeyError
 from quorumseal_addons.release_key.threshold.protocol import (
     HolderPoll,
     HolderRequest,

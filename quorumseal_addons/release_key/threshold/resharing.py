@@ -14,7 +14,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     ThresholdKey,
     check_contribution,
 )
-from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
+from quorumseal_addons.release_key.threshold.frost import ThresholdKeyError
 
 
 def list_holders(policy: Policy, names: Iterable[str]) -> tuple[Participant, ...]:

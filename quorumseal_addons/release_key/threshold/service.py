@@ -15,7 +15,7 @@ from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
-from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
+from quorumseal_addons.release_key.threshold.frost import ThresholdKeyError
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
 from quorumseal_addons.release_key.threshold.protocol import HOLDER_POLL_RPC, HolderResponse, write_message
 

@@ -18,8 +18,7 @@ from coordinator.membership.operator_changes import invite
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrollment
-from quorumseal_addons.dashboard.phone.routes import MAX_BODY_BYTES
+from quorumseal_addons.dashboard.phone.routes import MAX_BODY_BYTES, take_decision, take_enrollment
 from tests.dashboard.phone.harness import PhoneHarness
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval

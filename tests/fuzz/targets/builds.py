@@ -12,11 +12,11 @@ from xml.etree import ElementTree
 
 from quorumseal.artifacts.oci_manifests import is_manifest
 from quorumseal.record.findings import write_findings
+from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.files import read_file
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.provenance import ProvenanceError, verify_provenance
 from quorumseal_addons.inspect.evidence.report import EvidenceFile
-from quorumseal_addons.inspect.evidence.report_findings import find_claims
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.inspect import test_reports as reports
 from tests.inspect.samples import sample

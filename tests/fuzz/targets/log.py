@@ -35,7 +35,7 @@ from quorumseal.rules.policies import read_policy
 from quorumseal.rules.state import LogState, append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrollment
+from quorumseal_addons.dashboard.phone.routes import take_decision, take_enrollment
 from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, refusing

@@ -22,8 +22,7 @@ from quorumseal_addons.release_key.threshold.dkg import (
     open_share,
     read_threshold_key,
 )
-from quorumseal_addons.release_key.threshold.ed25519_group import evaluate
-from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
+from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound, evaluate
 
 RANDOM = Random(27)
 AGENTS = {

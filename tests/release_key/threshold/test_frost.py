@@ -12,13 +12,14 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.keys import PublicKey, Scheme
-from quorumseal_addons.release_key.threshold.ed25519_group import (
+from quorumseal_addons.release_key.threshold.frost import (
+    Nonces,
+    SigningRound,
     add_points,
     evaluate,
     multiply_base,
     reduce_scalar,
 )
-from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
 from tests.release_key.threshold import reference_frost
 
 VECTOR: dict[str, Any] = json.loads(Path(__file__).with_name("rfc9591_ed25519.json").read_text())
