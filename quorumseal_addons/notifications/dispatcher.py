@@ -138,10 +138,10 @@ class ChannelDispatcher:
     def _process(self, topic: str, since: datetime) -> bool:
         """Process a topic, and schedule a retry if that fails. Return whether the topic is finished."""
         with reporting(self._host, ADD_ON, f"{topic} by {self._name}"):
-            if topic == _POLICY:
-                again = self._notify_about_policy(since)
-            else:
-                again = self._notify_about_release(topic, since)
+            is_policy = topic == _POLICY
+            again = (
+                self._notify_about_policy(since) if is_policy else self._notify_about_release(topic, since)
+            )
             self._retry_delays.pop(topic, None)
             if again is None:
                 self._next_check.pop(topic, None)

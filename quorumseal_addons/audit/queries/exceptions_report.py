@@ -199,7 +199,7 @@ def list_extensions(audit: AuditContext) -> Iterator[AuditRow]:
             ):
                 deadline = f"the deadline for {request_text(ceremony.request)}"
                 says = f"{statement.signer} extended {deadline} to {time_text(statement.deadline)}"
-                cells = {
+                cells: dict[str, Cell] = {
                     "release": ceremony.release,
                     "signer": statement.signer,
                     "deadline": statement.deadline,
