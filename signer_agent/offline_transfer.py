@@ -61,11 +61,8 @@ def write_log_export(agent: Agent, path: str) -> None:
     error as described in ``Agent.sync_if_possible``.
     """
     state = None if _is_initial_setup(agent) else agent.sync_if_possible()
-    for ceremony_state in state.open_ceremonies.values() if state else ():
-        for statement in (
-            ceremony_state.request,
-            *(decision.decision for decision in ceremony_state.ceremony.decisions),
-        ):
+    for ceremony in state.open_ceremonies.values() if state else ():
+        for statement in (ceremony.request, *(decision.decision for decision in ceremony.decisions)):
             agent.attachments(attachments_of(statement))
     if state is not None and agent.sync_error is None:
         agent.attachments(

@@ -45,27 +45,27 @@ class AddOnStore:
 
         self._writer.run(put).result()
 
-    def find_undelivered(self, ceremony_state: CeremonyState) -> tuple[PendingDelivery, ...]:
+    def find_undelivered(self, ceremony: CeremonyState) -> tuple[PendingDelivery, ...]:
         """Return the expected add-ons that have not finished delivering this release, with their errors."""
-        missing, release = [], ceremony_state.release
+        missing, release = [], ceremony.release
         for add_on in sorted(self.expected):
             delivered = find_delivered(self.get_value, add_on, release)
-            if not (delivered and delivered.is_done and delivered.request == ceremony_state.request.digest):
+            if not (delivered and delivered.is_done and delivered.request == ceremony.request.digest):
                 error = self.errors.get((add_on, release)) or self.errors.get((add_on, ""))
                 missing.append(PendingDelivery(add_on=add_on, trouble=error.reason if error else ""))
         return tuple(missing)
 
-    def find_files(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
+    def find_files(self, ceremony: CeremonyState) -> dict[str, bytes]:
         """Return a release's add-on files, except leftovers from an earlier request for the same version."""
         with self._writer.storage.reading() as transaction:
 
             def is_current(path: str) -> bool:
                 delivered = find_delivered(
-                    partial(_read_value, transaction), path.partition("/")[0], ceremony_state.release
+                    partial(_read_value, transaction), path.partition("/")[0], ceremony.release
                 )
-                return delivered is None or delivered.request == ceremony_state.request.digest
+                return delivered is None or delivered.request == ceremony.request.digest
 
-            files = read_add_on_files(transaction, ceremony_state.release)
+            files = read_add_on_files(transaction, ceremony.release)
             return {path: data for path, data in files.items() if is_current(path)}
 
 

@@ -171,18 +171,16 @@ class BundleWriter:
         name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
-                ceremony_state = load_ceremony(transaction, request)
-                name, bundle = bundle_name(ceremony_state), write_bundle(ceremony_state, transaction)
-                is_valid = ceremony_state.request.action.releases and (
-                    validity_of(
-                        ceremony_state, head.state, transaction, at=self._writer.clock.now()
-                    ).condition
+                ceremony = load_ceremony(transaction, request)
+                name, bundle = bundle_name(ceremony), write_bundle(ceremony, transaction)
+                is_valid = ceremony.request.action.releases and (
+                    validity_of(ceremony, head.state, transaction, at=self._writer.clock.now()).condition
                     is Validity.GOOD
                 )
             if is_valid:
                 # Check deliveries first, so that the files of every completed delivery are included.
-                undelivered = self.addon_store.find_undelivered(ceremony_state)
-                beside = self.addon_store.find_files(ceremony_state)
+                undelivered = self.addon_store.find_undelivered(ceremony)
+                beside = self.addon_store.find_files(ceremony)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (sync.find_place(head, name, bundle, until=end) for sync in self._deliveries)
         return PublishedRelease(
@@ -273,14 +271,13 @@ class DirectorySync:
                 transaction.cache = LabelCache()  # Building a bundle looks up its policy several times.
                 ceremonies = witnessed_since(transaction, position)
                 bundles = [
-                    (bundle_name(ceremony_state), write_bundle(ceremony_state, transaction))
-                    for ceremony_state in ceremonies
+                    (bundle_name(ceremony), write_bundle(ceremony, transaction)) for ceremony in ceremonies
                 ]
                 bookmark = _bookmark_at(transaction, end)
             for name, bundle in bundles:
                 self._directory.add(name, bundle)
-            for ceremony_state in ceremonies:
-                self.sync_add_on_files(ceremony_state.release)
+            for ceremony in ceremonies:
+                self.sync_add_on_files(ceremony.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end

@@ -28,9 +28,9 @@ witness cosigns the log again.
 """
 
 
-def write_bundle(ceremony_state: CeremonyState, transaction: Transaction) -> bytes:
+def write_bundle(ceremony: CeremonyState, transaction: Transaction) -> bytes:
     """Return the serialized bundle for an approved request, including its inclusion proofs."""
-    return write_file(make_bundle(ceremony_state, transaction, partial(prove, transaction)))
+    return write_file(make_bundle(ceremony, transaction, partial(prove, transaction)))
 
 
 class StatusSigner:

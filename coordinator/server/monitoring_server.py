@@ -200,6 +200,6 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     yield "policy_expiry_timestamp_seconds", "Unix time at which the policy expires.", expires
     yield "log_entries", "Total entries in all of the organization's logs. This never decreases.", state.size
     yield "open_requests", "Number of requests that are not yet decided.", len(state.open_ceremonies)
-    actions = [ceremony_state.request.action for ceremony_state in state.open_ceremonies.values()]
+    actions = [ceremony.request.action for ceremony in state.open_ceremonies.values()]
     yield "open_break_glass", "Number of open break-glass requests.", actions.count(Action.BREAK_GLASS)
     yield "blocked_keys", "Number of blocked keys that the policy still lists.", len(state.blocked)

@@ -103,8 +103,8 @@ def verify_manifest(
     for entry in entries:
         try:
             if entry.is_image:
-                trust_context = load_context(entry.trust, entry.options.status, offline=entry.options.offline)
-                results[entry] = judge_image(entry.path, trust_context, entry.options)
+                context = load_context(entry.trust, entry.options.status, offline=entry.options.offline)
+                results[entry] = judge_image(entry.path, context, entry.options)
             else:
                 found[entry] = find_file(entry.path)
         except UserFacingError as error:
@@ -158,20 +158,20 @@ def _verify_under_one_trust(
     first = entries[0]
     base_context = load_trust_context(first.trust, first.options.status, offline=first.options.offline)
     for same_directory in _group(entries, lambda entry: directory_of(entry.path)):
-        trust_context = add_adjacent_status(base_context, directory_of(same_directory[0].path))
+        context = add_adjacent_status(base_context, directory_of(same_directory[0].path))
         for same_options in _group(same_directory, lambda entry: entry.options):
-            yield from _verify_together(same_options, files, trust_context)
+            yield from _verify_together(same_options, files, context)
 
 
 def _verify_together(
-    entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], trust_context: TrustContext
+    entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], context: TrustContext
 ) -> _Results:
     """Verify several files against one bundle. If only some may have caused an error, bisect to find them."""
     options, half = entries[0].options, len(entries) // 2
     result: Result
     try:
         result = verify_hashed_files(
-            tuple(files[entry] for entry in entries), directory_of(entries[0].path), trust_context, options
+            tuple(files[entry] for entry in entries), directory_of(entries[0].path), context, options
         )
     except UserFacingError as error:
         result = error
@@ -180,8 +180,8 @@ def _verify_together(
         and isinstance(result, UserFacingError)
         and (options.bundle is None or result.code.startswith("artifact."))
     ):
-        yield from _verify_together(entries[:half], files, trust_context)
-        yield from _verify_together(entries[half:], files, trust_context)
+        yield from _verify_together(entries[:half], files, context)
+        yield from _verify_together(entries[half:], files, context)
     else:
         yield from ((entry, result) for entry in entries)
 

@@ -88,26 +88,25 @@ def load_trust_context(trust_path: str, status_path: str | None, *, offline: boo
     )
 
 
-def add_adjacent_status(trust_context: TrustContext, directory: str) -> TrustContext:
+def add_adjacent_status(context: TrustContext, directory: str) -> TrustContext:
     """Merge a directory's ``status.json`` into the context, unless another source was configured.
 
     An invalid file causes only a warning, because an attacker who can place the file could also delete it.
     """
     path = os.path.join(directory, "status.json")
-    if trust_context.fetch_failed and os.path.lexists(path):
+    if context.fetch_failed and os.path.lexists(path):
         warning = f"{shell_quote(path)} was ignored because status_url is set. To use it, add --status."
-        return replace(trust_context, warnings=(*trust_context.warnings, warning))
-    if not trust_context.uses_adjacent_status or not os.path.lexists(path):
-        return trust_context
+        return replace(context, warnings=(*context.warnings, warning))
+    if not context.uses_adjacent_status or not os.path.lexists(path):
+        return context
     try:
-        status = read_status_file(path, trust_context.trust)
+        status = read_status_file(path, context.trust)
     except UserFacingError as error:
         warning = f"A status file was ignored: {error.reason}."
-        return replace(trust_context, warnings=(*trust_context.warnings, warning))
-    with explaining(organisation=trust_context.trust.organisation, document=path):
+        return replace(context, warnings=(*context.warnings, warning))
+    with explaining(organisation=context.trust.organisation, document=path):
         return replace(
-            trust_context,
-            status=merge_statuses([status, trust_context.status] if trust_context.status else [status]),
+            context, status=merge_statuses([status, context.status] if context.status else [status])
         )
 
 

@@ -106,12 +106,12 @@ _read_as_claims_cached: Final = lru_cache(maxsize=1024)(_read_as_claims)
 """Caching helps because the approvers of a release usually sign identical findings."""
 
 
-def shown_digests(ceremony_state: CeremonyState) -> Iterator[str | None]:
+def shown_digests(ceremony: CeremonyState) -> Iterator[str | None]:
     """Yield the digest of each reason, findings list, and report in a ceremony, or None if one is not set."""
-    if not isinstance(ceremony_state.notes, Unreadable):
-        yield ceremony_state.notes.reason
-    for decision in ceremony_state.ceremony.decisions:
+    if not isinstance(ceremony.notes, Unreadable):
+        yield ceremony.notes.reason
+    for decision in ceremony.decisions:
         notes = decision_notes(decision.decision)
         if not isinstance(notes, Unreadable):
             yield from (notes.findings, notes.reason)
-    yield from (report.text for report in ceremony_state.declarations(Report))
+    yield from (report.text for report in ceremony.declarations(Report))

@@ -244,18 +244,18 @@ def _follow_up_steps(
     state: LogState,
 ) -> Iterator[NextStep]:
     """Yield the steps that can remain after approval: reporting, ratifying, reapproving, and witnessing."""
-    for ceremony_state in ceremonies:
+    for ceremony in ceremonies:
         if (
-            ceremony_state.is_committed
-            and ceremony_state.request.action is Action.BREAK_GLASS
-            and not ceremony_state.declarations(Report)
+            ceremony.is_committed
+            and ceremony.request.action is Action.BREAK_GLASS
+            and not ceremony.declarations(Report)
         ):
             involved = {
-                *ceremony_state.request.requesters,
-                *(decision.decision.signer for decision in ceremony_state.ceremony.decisions),
+                *ceremony.request.requesters,
+                *(decision.decision.signer for decision in ceremony.decisions),
             }
             reporters = _people_with_usable_keys(involved, state)
-            yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony_state.request.digest)
+            yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
     if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
         requesters = _people_with_usable_keys(
@@ -294,16 +294,16 @@ def _steps_after_policy_change(
     history: LogHistory,
     at: datetime,
 ) -> Iterator[NextStep]:
-    for request, ceremony_state in zip(requests, ceremonies, strict=True):
-        if is_resumable(ceremony_state, ceremonies, state, at=at):
-            if is_from_job(ceremony_state):
+    for request, ceremony in zip(requests, ceremonies, strict=True):
+        if is_resumable(ceremony, ceremonies, state, at=at):
+            if is_from_job(ceremony):
                 yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
             else:
                 yield NextStep(
-                    who=(ceremony_state.request.signer,), do=PendingAction.RESUME, request=request.digest
+                    who=(ceremony.request.signer,), do=PendingAction.RESUME, request=request.digest
                 )
         elif (
-            names := who_can_renew(ceremony_state, ceremonies, request.awaits, state, history)
+            names := who_can_renew(ceremony, ceremonies, request.awaits, state, history)
             if request.awaits
             else ()
         ):

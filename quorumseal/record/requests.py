@@ -145,7 +145,7 @@ def record_requests(
     decisions_by_subject: dict[object, list[Decision]] = defaultdict(list)
     for ceremony_state in ceremonies:
         decisions_by_subject[_subject_of(ceremony_state)] += (
-            decision.decision for decision in ceremony_state.ceremony.decisions
+            decision.decision for decision in ceremony_state.decisions
         )
     findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
     follows_break_glass = False
@@ -190,8 +190,8 @@ def record_requests(
             follows_break_glass = request.action is Action.BREAK_GLASS
 
 
-def _subject_of(ceremony_state: CeremonyState) -> object:
-    request = ceremony_state.request
+def _subject_of(ceremony: CeremonyState) -> object:
+    request = ceremony.request
     return request.action.releases, frozenset(subject.digest for subject in request.artifacts)
 
 
@@ -210,28 +210,24 @@ def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tu
     return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
 
 
-def _find_who_ended(
-    ceremony_state: CeremonyState, tally: Tally, end_reason: EndReason | None
-) -> tuple[str, ...]:
+def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason | None) -> tuple[str, ...]:
     """Return the signers who rejected or canceled a request.
 
     The end reason is only reported by the coordinator, so a person is named only if they signed a decision.
     """
     if end_reason is EndReason.REJECTED:
         rejections = (
-            decision.decision
-            for decision in ceremony_state.ceremony.decisions
-            if isinstance(decision.decision, Rejection)
+            decision.decision for decision in ceremony.decisions if isinstance(decision.decision, Rejection)
         )
         return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in rejections}))
     return tally.cancelled_by if end_reason is EndReason.CANCELLED else ()
 
 
 def _record_roles(
-    ceremony_state: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
+    ceremony: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
 ) -> tuple[RoleRecord, ...]:
     approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
-    for logged, signed in zip(ceremony_state.chain[1:], ceremony_state.ceremony.decisions, strict=False):
+    for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
         if isinstance(signed.decision, Approval):
             approvals[signed.decision.signer].append((logged.entry.at, signed))
 

@@ -13,9 +13,10 @@ from typing import TypeVar
 
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen, replace
-from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision, add_decision, open_ceremony
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, EntryType, read_body
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -91,6 +92,15 @@ class CeremonyState(Frozen, kw_only=True):
         return self.ceremony.request
 
     @property
+    def policy(self) -> Policy:
+        """The policy that the request names, which may no longer be the active policy."""
+        return self.ceremony.policy
+
+    @property
+    def decisions(self) -> tuple[SignedDecision, ...]:
+        return self.ceremony.decisions
+
+    @property
     def release(self) -> str:
         """The release's name as it is written on the command line: ``product@version``."""
         return release_name(self.request)
@@ -107,12 +117,12 @@ class CeremonyState(Frozen, kw_only=True):
     @property
     def has_rejection(self) -> bool:
         """Whether anybody rejected, vetoed, or canceled the request."""
-        return any(isinstance(signed.decision, Rejection) for signed in self.ceremony.decisions)
+        return any(isinstance(signed.decision, Rejection) for signed in self.decisions)
 
     @property
     def objectors(self) -> set[str]:
         """The signers who rejected the request, except for requesters, whose rejection is a cancellation."""
-        decisions = (decision.decision for decision in self.ceremony.decisions)
+        decisions = (decision.decision for decision in self.decisions)
         return {
             decision.signer for decision in decisions if isinstance(decision, Rejection)
         } - self.request.requesters
@@ -132,7 +142,7 @@ class CeremonyState(Frozen, kw_only=True):
 
     def has_decision(self, digest: str) -> bool:
         """Return whether this ceremony already contains the decision with the given digest."""
-        return any(decision.decision.digest == digest for decision in self.ceremony.decisions)
+        return any(decision.decision.digest == digest for decision in self.decisions)
 
     def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
         """Return the ceremony's declarations of one type, oldest first."""
@@ -158,10 +168,10 @@ def load_ceremony(history: LogHistory, request: str, *, before: int | None = Non
     return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
 
 
-def update_ceremony(history: LogHistory, ceremony_state: CeremonyState, position: int) -> CeremonyState:
+def update_ceremony(history: LogHistory, ceremony: CeremonyState, position: int) -> CeremonyState:
     """Bring a ceremony that was loaded earlier up to date, by applying its entries from ``position`` on."""
-    found = history.find(index_keys.ceremony(ceremony_state.request.digest))
-    return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony_state)
+    found = history.find(index_keys.ceremony(ceremony.request.digest))
+    return reduce(_apply_entry, (stored for stored in found if stored.position >= position), ceremony)
 
 
 def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> CeremonyState:
@@ -176,7 +186,7 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
         case EntryType.POLICY:
             return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
         case EntryType.NOTE if entry.ceremony is None:
-            cosignature = open_cosignature(entry, ceremony_state.ceremony.policy.log)
+            cosignature = open_cosignature(entry, ceremony_state.policy.log)
             return replace(
                 ceremony_state, witnessed={**ceremony_state.witnessed, cosignature.witness: cosignature.at}
             )

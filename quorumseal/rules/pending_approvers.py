@@ -12,12 +12,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval
-from quorumseal.kernel.tally import (
-    MAX_SEATS_IN_SMALL_QUORUM,
-    MIN_NON_PASSKEY_APPROVERS,
-    Tally,
-    count,
-)
+from quorumseal.kernel.tally import MAX_SEATS_IN_SMALL_QUORUM, MIN_NON_PASSKEY_APPROVERS, Tally, count
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.state import LogState
@@ -67,7 +62,7 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     have only a passkey are left out until then. The exception is when no invited signer has an agent, because
     an approval order that starts with passkey users would otherwise wait forever.
     """
-    policy, rule = ceremony_state.ceremony.policy, ceremony_state.ceremony.rule
+    policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
     with_agents = invited & {
         signer.name
@@ -77,7 +72,7 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     }
     reviewers = policy.persons & {
         decision.decision.signer
-        for decision in ceremony_state.ceremony.decisions
+        for decision in ceremony_state.decisions
         if isinstance(decision.decision, Approval) and _is_usable_signing_key(decision.key, state.blocked)
     }
     is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_IN_SMALL_QUORUM
@@ -85,16 +80,14 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     return invited if has_enough_reviewers or not with_agents else with_agents
 
 
-def find_passkey_link(name: str, ceremony_state: CeremonyState, state: LogState) -> str | None:
+def find_passkey_link(name: str, ceremony: CeremonyState, state: LogState) -> str | None:
     """Return the URL of the page on which a signer can decide with a passkey, or None if they have none.
 
     Anyone who has this URL can read the request's findings.
     """
-    keys = (
-        key for signer in ceremony_state.ceremony.policy.signers if signer.name == name for key in signer.keys
-    )
+    keys = (key for signer in ceremony.policy.signers if signer.name == name for key in signer.keys)
     page = next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
-    return page and f"{page}/#{ceremony_state.request.digest.removeprefix('sha256:')}/{name}"
+    return page and f"{page}/#{ceremony.request.digest.removeprefix('sha256:')}/{name}"
 
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:

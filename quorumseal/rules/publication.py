@@ -33,19 +33,15 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""
 
 
-def make_bundle(ceremony_state: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
+def make_bundle(ceremony: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
     """Build a committed ceremony's bundle, or raise ``release.unwitnessed`` if it lacks cosignatures."""
-    require(ceremony_state.is_witnessed, "release.unwitnessed", release=ceremony_state.release)
-    policy = ceremony_state.ceremony.policy
+    require(ceremony.is_witnessed, "release.unwitnessed", release=ceremony.release)
+    policy = ceremony.policy
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
-        entries=tuple(stored.entry for stored in ceremony_state.chain),
+        entries=tuple(stored.entry for stored in ceremony.chain),
         proofs=_build_proofs(
-            ceremony_state.chain[-1],
-            _cosignatures_of(ceremony_state.chain[-1], history),
-            policy.log,
-            history,
-            prove,
+            ceremony.chain[-1], _cosignatures_of(ceremony.chain[-1], history), policy.log, history, prove
         ),
     )
 
@@ -87,7 +83,7 @@ def changes_publication(before: LogState, after: LogState) -> bool:
     existing, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
     ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
     return existing != old.commits or not all(
-        ceremony_state and ceremony_state.request.action.releases for ceremony_state in ceremonies
+        ceremony and ceremony.request.action.releases for ceremony in ceremonies
     )
 
 
@@ -104,13 +100,13 @@ def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEnt
     return [stored for stored in reversed(later) if stored.entry.ceremony is None]
 
 
-def bundle_name(ceremony_state: CeremonyState) -> str:
+def bundle_name(ceremony: CeremonyState) -> str:
     """Return the file name under which ``quorumseal verify`` looks for a ceremony's bundle.
 
     If the same version is approved again, the new bundle has the same name and replaces the old bundle.
     """
-    action = ceremony_state.request.action
-    return f"{ceremony_state.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
+    action = ceremony.request.action
+    return f"{ceremony.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
 
 
 def make_status(

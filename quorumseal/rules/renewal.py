@@ -46,32 +46,30 @@ class Backlog(Frozen):
 def find_backlog(state: LogState, history: LogHistory, *, at: datetime) -> Backlog:
     """Return the requests that can be resumed and the approvals that can be renewed."""
     backlog = Backlog(to_resume=defaultdict(list), to_rerun=defaultdict(list), to_renew=defaultdict(list))
-    for ceremony_state, can_resume in find_interrupted(state, history, at=at):
-        if can_resume and is_from_job(ceremony_state):
-            backlog.to_rerun[ceremony_state.request.on_behalf_of or ceremony_state.request.signer].append(
-                ceremony_state
-            )
+    for ceremony, can_resume in find_interrupted(state, history, at=at):
+        if can_resume and is_from_job(ceremony):
+            backlog.to_rerun[ceremony.request.on_behalf_of or ceremony.request.signer].append(ceremony)
         elif can_resume:
-            backlog.to_resume[ceremony_state.request.signer].append(ceremony_state)
+            backlog.to_resume[ceremony.request.signer].append(ceremony)
     releases = {interruption.release for interruption in state.interrupted}
-    for ceremony_state in state.open_ceremonies.values():
-        if ceremony_state.release in releases:
-            invited = [name for names in invited_approvers(ceremony_state, state).values() for name in names]
+    for ceremony in state.open_ceremonies.values():
+        if ceremony.release in releases:
+            invited = [name for names in invited_approvers(ceremony, state).values() for name in names]
             for name in who_can_renew(
-                ceremony_state,
-                ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version),
+                ceremony,
+                ceremonies_of(history, ceremony.request.product, ceremony.request.version),
                 invited,
                 state,
                 history,
             ):
-                backlog.to_renew[name].append(ceremony_state)
+                backlog.to_renew[name].append(ceremony)
     return backlog
 
 
-def draft_resumed_request(ceremony_state: CeremonyState, policy: str, *, at: datetime) -> Request:
+def draft_resumed_request(ceremony: CeremonyState, policy: str, *, at: datetime) -> Request:
     """Return an interrupted request with a new policy and date, and with its deadline as last extended."""
-    notes = replace(require_readable(ceremony_state.notes), deadline=ceremony_state.deadline, supersedes=None)
-    return replace(ceremony_state.request, policy=policy, signed_at=at, notes=notes.to_json())
+    notes = replace(require_readable(ceremony.notes), deadline=ceremony.deadline, supersedes=None)
+    return replace(ceremony.request, policy=policy, signed_at=at, notes=notes.to_json())
 
 
 def find_interrupted(
@@ -84,18 +82,16 @@ def find_interrupted(
     found = []
     for interruption in state.interrupted:
         if at < interruption.deadline:
-            ceremony_state = load_ceremony(history, interruption.request)
-            ceremonies = ceremonies_of(
-                history, ceremony_state.request.product, ceremony_state.request.version
-            )
-            if is_latest_attempt(ceremony_state, ceremonies):
-                found.append((ceremony_state, is_resumable(ceremony_state, ceremonies, state, at=at)))
+            ceremony = load_ceremony(history, interruption.request)
+            ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
+            if is_latest_attempt(ceremony, ceremonies):
+                found.append((ceremony, is_resumable(ceremony, ceremonies, state, at=at)))
     return found
 
 
-def is_latest_attempt(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
+def is_latest_attempt(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> bool:
     """Return whether this is its requester's most recent request for this action on this version."""
-    return _attempts(ceremony_state, ceremonies)[-1].request == ceremony_state.request
+    return _attempts(ceremony, ceremonies)[-1].request == ceremony.request
 
 
 def is_resumable(
@@ -114,32 +110,30 @@ def is_resumable(
     )
 
 
-def is_from_job(ceremony_state: CeremonyState) -> bool:
+def is_from_job(ceremony: CeremonyState) -> bool:
     """Return whether the coordinator signed a request for a CI job, and so resumes it automatically."""
-    settings = settings_of(ceremony_state.ceremony.policy)
-    return isinstance(settings, PolicySettings) and ceremony_state.request.signer in settings.job_machines
+    settings = settings_of(ceremony.policy)
+    return isinstance(settings, PolicySettings) and ceremony.request.signer in settings.job_machines
 
 
-def find_predecessors(
-    ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]
-) -> list[CeremonyState]:
+def find_predecessors(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the unbroken sequence of interrupted requests that a request resumes, oldest first."""
-    attempts = _attempts(ceremony_state, _since_last_end(ceremonies))
-    if not attempts or attempts.pop().request != ceremony_state.request:
+    attempts = _attempts(ceremony, _since_last_end(ceremonies))
+    if not attempts or attempts.pop().request != ceremony.request:
         return []
-    sequence = [ceremony_state]
+    sequence = [ceremony]
     while attempts and _resumes(sequence[0], attempts[-1]):
         sequence.insert(0, attempts.pop())
     return sequence[:-1]
 
 
-def first_requested_at(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> datetime:
+def first_requested_at(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> datetime:
     """Return when a request was first logged, before any resumption. A CI job's token must be valid then."""
-    return [*find_predecessors(ceremony_state, ceremonies), ceremony_state][0].chain[0].entry.at
+    return [*find_predecessors(ceremony, ceremonies), ceremony][0].chain[0].entry.at
 
 
 def find_original_approval(
-    ceremony_state: CeremonyState,
+    ceremony: CeremonyState,
     ceremonies: Sequence[CeremonyState],
     key: Key,
     state: LogState,
@@ -153,11 +147,11 @@ def find_original_approval(
         QuorumsealError: ``decision.renewal``, with a ``cause``, if the key has no such approval.
     """
     require(
-        not any(other.has_rejection for other in _attempts(ceremony_state, _since_last_end(ceremonies))),
+        not any(other.has_rejection for other in _attempts(ceremony, _since_last_end(ceremonies))),
         "decision.renewal",
         cause="rejected",
     )
-    predecessors, product = find_predecessors(ceremony_state, ceremonies), ceremony_state.request.product
+    predecessors, product = find_predecessors(ceremony, ceremonies), ceremony.request.product
     require(bool(predecessors), "decision.renewal", cause="request")
     for earlier in reversed(predecessors):
         for signed in reversed(earlier.ceremony.decisions):
@@ -165,12 +159,12 @@ def find_original_approval(
             is_reviewed = isinstance(notes, DecisionNotes) and notes.renews is None
             if isinstance(approval, Approval) and signed.key == key and not key.is_passkey and is_reviewed:
                 # The approver's agent compared the provenance with the source that the earlier policy named.
-                old, new = earlier.ceremony.policy, ceremony_state.ceremony.policy
+                old, new = earlier.ceremony.policy, ceremony.policy
                 has_same_source = require_settings(old).source_of(product) == require_settings(new).source_of(
                     product
                 )
                 require(has_same_source, "decision.renewal", cause="source")
-                is_discredited = ceremony_state.request.action.releases and _has_invalidated_release(
+                is_discredited = ceremony.request.action.releases and _has_invalidated_release(
                     earlier, state, history
                 )
                 require(not is_discredited, "decision.renewal", cause="baseline")
@@ -179,15 +173,15 @@ def find_original_approval(
 
 
 def check_renewal(
-    approval: Approval, key: Key, ceremony_state: CeremonyState, state: LogState, history: LogHistory
+    approval: Approval, key: Key, ceremony: CeremonyState, state: LogState, history: LogHistory
 ) -> None:
     """Reject an approval that falsely claims to be a renewal, or that grants more than the original did."""
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
         return
     original = find_original_approval(
-        ceremony_state,
-        ceremonies_of(history, ceremony_state.request.product, ceremony_state.request.version),
+        ceremony,
+        ceremonies_of(history, ceremony.request.product, ceremony.request.version),
         key,
         state,
         history,
@@ -202,7 +196,7 @@ def check_renewal(
 
 
 def who_can_renew(
-    ceremony_state: CeremonyState,
+    ceremony: CeremonyState,
     ceremonies: Sequence[CeremonyState],
     names: Sequence[str],
     state: LogState,
@@ -210,12 +204,12 @@ def who_can_renew(
 ) -> tuple[str, ...]:
     """Return the people in ``names`` who have an approval that they can renew for an open request."""
     eligible = set()
-    for earlier in find_predecessors(ceremony_state, ceremonies):
+    for earlier in find_predecessors(ceremony, ceremonies):
         for signed in earlier.ceremony.decisions:
             name, key = signed.decision.signer, signed.key
             if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
                 with suppress(QuorumsealError):
-                    find_original_approval(ceremony_state, ceremonies, key, state, history)
+                    find_original_approval(ceremony, ceremonies, key, state, history)
                     eligible.add(name)
     return tuple(sorted(eligible & state.policy.persons))
 
@@ -241,17 +235,17 @@ def _has_invalidated_release(reviewed: CeremonyState, state: LogState, history: 
     return False
 
 
-def _may_be_repeated(ceremony_state: CeremonyState) -> bool:
+def _may_be_repeated(ceremony: CeremonyState) -> bool:
     """Return whether a request is of a kind that can be resumed.
 
     Break-glass releases and holds are excluded. Their duration starts at the date of the request, so resuming
     the request would extend it.
     """
-    is_readable = isinstance(ceremony_state.notes, RequestNotes)
+    is_readable = isinstance(ceremony.notes, RequestNotes)
     return (
-        ceremony_state.is_interrupted
+        ceremony.is_interrupted
         and is_readable
-        and not (ceremony_state.request.action.is_temporary or ceremony_state.has_rejection)
+        and not (ceremony.request.action.is_temporary or ceremony.has_rejection)
     )
 
 
@@ -273,17 +267,15 @@ def _since_last_end(ceremonies: Sequence[CeremonyState]) -> Sequence[CeremonySta
     A commit or abort makes all approvals of the version's earlier requests ineligible for renewal.
     """
     ended = (
-        index
-        for index, ceremony_state in enumerate(ceremonies)
-        if ceremony_state.ending and not ceremony_state.is_interrupted
+        index for index, ceremony in enumerate(ceremonies) if ceremony.ending and not ceremony.is_interrupted
     )
     return ceremonies[max(ended, default=-1) + 1 :]
 
 
-def _attempts(ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
-    """Return the ceremonies that have the same requester and the same action as ``ceremony_state``."""
+def _attempts(ceremony: CeremonyState, ceremonies: Sequence[CeremonyState]) -> list[CeremonyState]:
+    """Return the ceremonies that have the same requester and the same action as ``ceremony``."""
 
     def purpose(request: Request) -> object:
         return request.signer, request.on_behalf_of, request.action
 
-    return [other for other in ceremonies if purpose(other.request) == purpose(ceremony_state.request)]
+    return [other for other in ceremonies if purpose(other.request) == purpose(ceremony.request)]

@@ -95,21 +95,21 @@ def validity_of(
 
 
 def find_void_keys(
-    ceremony_state: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
+    ceremony: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
 ) -> frozenset[str]:
     """Return the IDs of the keys in ``revoked`` whose signatures do not count for a commit (V4)."""
-    if not is_listed(ceremony_state, state.inherited):
+    if not is_listed(ceremony, state.inherited):
         return frozenset()
     return frozenset(
         key.id
         for key in revoked
-        if not is_covered_by_head(ceremony_state, key.good_until, state.inherited, history)
+        if not is_covered_by_head(ceremony, key.good_until, state.inherited, history)
     )
 
 
 def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
     """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
-    ceremony, log = ceremony_state.ceremony, ceremony_state.ceremony.policy.log
+    ceremony, log = ceremony_state.ceremony, ceremony_state.policy.log
     witnesses = sum(
         witness.name in ceremony_state.witnessed and witness.key.id not in keys for witness in log.witnesses
     )

@@ -94,33 +94,27 @@ def _approve(
     release: ReleaseId,
     prefix: str | None,
     sources: ArtifactSources,
-    approval_options: ApprovalOptions,
+    options: ApprovalOptions,
     directory: str,
 ) -> int:
-    agent, ceremony_state = context.agent, context.choose(release, prefix)
-    request, subject = ceremony_state.request, describe_request(ceremony_state.request)
+    agent, ceremony = context.agent, context.choose(release, prefix)
+    request, subject = ceremony.request, describe_request(ceremony.request)
     approved = approved_roles(agent, request)
-    if (
-        approved
-        and approval_options.roles <= approved
-        and (ceremony_state.ending is None or ceremony_state.is_committed)
-    ):
+    if approved and options.roles <= approved and (ceremony.ending is None or ceremony.is_committed):
         return context.finish(release, f"You have already approved {subject}.")
-    context.check_open(ceremony_state)
-    draft = draft_approval(agent, request, approval_options)
+    context.check_open(ceremony)
+    draft = draft_approval(agent, request, options)
     check_may_approve(agent, draft, request)
-    if approval_options.yes and prefix is None:
+    if options.yes and prefix is None:
         check_is_last_reviewed(context, request)
 
-    review = review_ceremony(agent, ceremony_state, sources, directory)
+    review = review_ceremony(agent, ceremony, sources, directory)
     draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
     remember_reviewed(context, request)
     which = "" if prefix is None else f" {request_option(request)}"
     check_approvable(review.files, context.command(f"reject {release.argument}{which} --reason TEXT"))
-    draft = confirm_checks(context, draft, review, approval_options)
-    comment = obtain_consent(
-        context, f"Approve {subject}{describe_approval([draft])}?", review, approval_options
-    )
+    draft = confirm_checks(context, draft, review, options)
+    comment = obtain_consent(context, f"Approve {subject}{describe_approval([draft])}?", review, options)
 
     sign_approval(agent, draft, review, comment)
     forget_reviewed(context, request)

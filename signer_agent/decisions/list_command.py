@@ -53,8 +53,8 @@ def run(options: Options) -> int:
         to_resume, to_renew = backlog.to_resume.get(context.name, []), backlog.to_renew.get(context.name, [])
         if context.as_json:
             again = {
-                "to_resume": [ceremony_state.release for ceremony_state in to_resume],
-                "to_renew": [ceremony_state.release for ceremony_state in to_renew],
+                "to_resume": [ceremony.release for ceremony in to_resume],
+                "to_renew": [ceremony.release for ceremony in to_renew],
             }
             print_json({"releases": plain(records), "more": has_more, "current": context.is_current, **again})
         else:

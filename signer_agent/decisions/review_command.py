@@ -62,14 +62,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(options: Options) -> int:
     release, sources = options.release, ArtifactSources(paths=tuple(options.files), download=options.download)
     with open_context(options, needs_coordinator=False) as context, private_directory() as directory:
-        ceremony_state, screen = context.choose(release, options.request), context.screen
-        review = review_ceremony(context.agent, ceremony_state, sources, directory)
+        ceremony, screen = context.choose(release, options.request), context.screen
+        review = review_ceremony(context.agent, ceremony, sources, directory)
         record = context.record(release)
-        evidence = read_evidence(context.agent, ceremony_state)
+        evidence = read_evidence(context.agent, ceremony)
         if options.evidence_to is not None:
             save_evidence(evidence, options.evidence_to)
-        if ceremony_state.ending is None:
-            remember_reviewed(context, ceremony_state.request)
+        if ceremony.ending is None:
+            remember_reviewed(context, ceremony.request)
         wants_diff, diff = options.diff or options.html or options.repository is not None, None
         if wants_diff:
             from signer_agent.review.diff import show_release_diff
@@ -81,21 +81,18 @@ def run(options: Options) -> int:
             print_json(
                 {
                     "record": plain(record),
-                    "request": ceremony_state.request.digest,
+                    "request": ceremony.request.digest,
                     "findings": plain(review.findings),
                     "diff": diff,
                 }
             )
             return ExitCode.DONE
 
-        draw_review(screen, record, context.viewer, ceremony_state.request.digest, review.findings)
+        draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings)
         if options.evidence_to is not None:
             saved = count_text(len(evidence), "evidence file")
             screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")
-        if (
-            ceremony_state.ending is not None
-            or context.name not in record.request(ceremony_state.request.digest).awaits
-        ):
+        if ceremony.ending is not None or context.name not in record.request(ceremony.request.digest).awaits:
             draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()

@@ -135,7 +135,7 @@ def read_policy_file(path: str) -> PolicyConfig:
 
 
 def draft_checked(
-    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, context: PolicyContext
+    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, context: PolicyContext
 ) -> Proposal:
     """Draft a proposal, and apply the same checks to it that the other administrators will apply."""
     if config.organisation != (joined := context.state.root.organisation):
@@ -143,7 +143,7 @@ def draft_checked(
         command = agent.home.command("policy show --toml")
         raise UserFacingError("policy.mistake", reason, "To print your current policy, run:", command=command)
     enrollments = proposals.open_enrollments(agent.transport.get_pending(), context.state)
-    proposal = draft_change(config, edit_options, enrollments, context, at=now())
+    proposal = draft_change(config, options, enrollments, context, at=now())
     check_change(proposal, context, at=now())
     return proposal
 
@@ -157,11 +157,11 @@ def propose_for_add_on(
 
 
 def _propose(
-    agent: Agent, config: PolicyConfig, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> None:
     context = proposals.read_policy_context(agent)
-    state, proposal = context.state, draft_checked(agent, config, edit_options, context)
-    if not edit_options.renew and not compare_policies(
+    state, proposal = context.state, draft_checked(agent, config, options, context)
+    if not options.renew and not compare_policies(
         state.root, state.policy, proposal.root or state.root, proposal.policy
     ):
         reason, command = (
@@ -170,7 +170,7 @@ def _propose(
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(agent, proposal, context, since=edit_options.since, yes=yes, as_json=as_json)
+    proposals.show_and_sign(agent, proposal, context, since=options.since, yes=yes, as_json=as_json)
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:

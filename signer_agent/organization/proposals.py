@@ -23,13 +23,7 @@ from quorumseal.keys.sources import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
 from quorumseal.policy_text.formatting import all_of, awaited_text, root_text
 from quorumseal.record.severity import Severity
-from quorumseal.rules.proposals import (
-    Enrollment,
-    Proposal,
-    awaited_signers,
-    open_enrollment,
-    sign_proposal,
-)
+from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
 from quorumseal.rules.renewal import find_interrupted, is_from_job
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import count_text, names_text
@@ -270,7 +264,7 @@ def _draw_interrupted(agent: Agent, screen: Screen) -> None:
             {ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)}
         ):
             screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
-        if any(ceremony_state.ceremony.decisions for ceremony_state in resumable):
+        if any(ceremony_state.decisions for ceremony_state in resumable):
             screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")
 
 

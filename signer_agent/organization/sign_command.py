@@ -66,7 +66,7 @@ def run(options: Options) -> int:
 
 
 def sign_pending_proposal(
-    agent: Agent, named: str | None, edit_options: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent, named: str | None, options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> bool:
     """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
 
@@ -79,7 +79,7 @@ def sign_pending_proposal(
     proposed = open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
-        _check(proposal, context, edit_options)
+        _check(proposal, context, options)
     else:
         for skipped in proposed:
             if names := blocked_signers_of(skipped, state):
@@ -87,7 +87,7 @@ def sign_pending_proposal(
                     f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
                     " To sign it anyway, get its name from the administrator who proposed it."
                 )
-        sound = [proposal for proposal in proposed if _can_offer(proposal, context, edit_options)]
+        sound = [proposal for proposal in proposed if _can_offer(proposal, context, options)]
         if sound:
             proposal = _choose(agent, sound, context)
             if yes:
@@ -95,19 +95,19 @@ def sign_pending_proposal(
         else:
             enrollments = proposals.open_enrollments(pending, state)
             proposal = draft_change(
-                policy_config_of(state.root, state.policy), edit_options, enrollments, context, at=now()
+                policy_config_of(state.root, state.policy), options, enrollments, context, at=now()
             )
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
-                    _check(skipped, context, edit_options)
+                    _check(skipped, context, options)
                 return False
             proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, context, at=now())
     name = agent.settings.name
     if name in review.signed_by and name not in awaited_signers(proposal, state):
-        proposals.report_proposal(agent, proposal, review, state, since=edit_options.since, as_json=as_json)
+        proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
     else:
-        proposals.show_and_sign(agent, proposal, context, since=edit_options.since, yes=yes, as_json=as_json)
+        proposals.show_and_sign(agent, proposal, context, since=options.since, yes=yes, as_json=as_json)
     return True
 
 
@@ -137,22 +137,22 @@ def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
         raise UserFacingError(stale.code, reason, next_step, command=stale.command)
 
 
-def _check(proposal: Proposal, context: PolicyContext, edit_options: PolicyEditOptions) -> None:
+def _check(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> None:
     check_sponsored(proposal, context, at=now())
     check_change(proposal, context, at=now())
-    check_confirmed_keys(proposal, edit_options.confirmed)
-    if edit_options.since is not None:
-        check_since(proposal, context, edit_options.since)
+    check_confirmed_keys(proposal, options.confirmed)
+    if options.since is not None:
+        check_since(proposal, context, options.since)
 
 
-def _can_offer(proposal: Proposal, context: PolicyContext, edit_options: PolicyEditOptions) -> bool:
+def _can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOptions) -> bool:
     """Return whether a proposal may be offered to a signer who did not specify it by name.
 
     A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
     ignore blocks, because no other policy can be adopted before it.
     """
     try:
-        _check(proposal, context, edit_options)
+        _check(proposal, context, options)
     except QuorumsealError:
         return False
     policy, state = proposal.policy, context.state

@@ -29,20 +29,18 @@ MAX_ADD_ON_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
-def fetch_published(
-    agent: Agent, ceremony_state: CeremonyState | None
-) -> tuple[PublishedRelease, VerifiedStatus]:
+def fetch_published(agent: Agent, ceremony: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
     """Download and verify the status file and, if an approved request is given, that request's bundle."""
     known = agent.state
-    request = ceremony_state.request.digest if ceremony_state else None
+    request = ceremony.request.digest if ceremony else None
     published = _wait_for_add_ons(agent, request)
     # The status file can be newer than the local log. Sync again to check that it is from the same log.
     since = agent.sync()
     try:
         status = open_status(published.status, agent.trust)
         check_status(status, known, since, agent.history)
-        if ceremony_state is not None:
-            _check_bundle(agent, published.bundle, ceremony_state, status)
+        if ceremony is not None:
+            _check_bundle(agent, published.bundle, ceremony, status)
     except QuorumsealError as error:
         reason = f"Nothing was written, because the coordinator's response failed verification ({error.code})"
         code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.answer"
@@ -103,8 +101,8 @@ def _is_in_effect(outcome: Outcome) -> bool:
     return outcome.revocation is not None and outcome.revocation.is_active_at(now())
 
 
-def _check_bundle(agent: Agent, bundle: bytes, ceremony_state: CeremonyState, status: VerifiedStatus) -> None:
-    request = ceremony_state.request
+def _check_bundle(agent: Agent, bundle: bytes, ceremony: CeremonyState, status: VerifiedStatus) -> None:
+    request = ceremony.request
     files = tuple(
         ArtifactFile(path=subject.name, sha256=subject.digest.sha256)
         for subject in request.artifacts
@@ -118,4 +116,4 @@ def _check_bundle(agent: Agent, bundle: bytes, ceremony_state: CeremonyState, st
         allow_break_glass=True,
     )
     release = verify(bundle, replace(agent.trust, status_url=None), inputs, status=status, at=now())
-    require(release.commit.entry == ceremony_state.chain[-1].entry, "log.fork")
+    require(release.commit.entry == ceremony.chain[-1].entry, "log.fork")

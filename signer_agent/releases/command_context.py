@@ -106,18 +106,18 @@ class CommandContext:
             return select_by_prefix(ceremonies, prefix)
         still_open = [state for state in ceremonies if state.ending is None]
         if not still_open:
-            return max(ceremonies, key=lambda ceremony_state: ceremony_state.chain[-1].position)
+            return max(ceremonies, key=lambda ceremony: ceremony.chain[-1].position)
         own = [state for state in still_open if prefer_own and self.name in state.request.requesters]
         return select_only_request(own or still_open)
 
-    def check_open(self, ceremony_state: CeremonyState) -> None:
+    def check_open(self, ceremony: CeremonyState) -> None:
         """Raise an error that explains how a request ended, unless the request is still open."""
-        if ceremony_state.ending is not None:
-            release = ReleaseId.of(ceremony_state.request)
+        if ceremony.ending is not None:
+            release = ReleaseId.of(ceremony.request)
             record = self.record(release)
-            _, ended = request_line(record, record.request(ceremony_state.request.digest), self.viewer)
+            _, ended = request_line(record, record.request(ceremony.request.digest), self.viewer)
             reason, show = f"{ended} Nothing was signed", self.command(f"show {release.argument}")
-            code = _ENDED_CODES[ceremony_state.ending]
+            code = _ENDED_CODES[ceremony.ending]
             raise UserFacingError(code, reason, "To see the release's status, run:", command=show)
 
     def record(self, release: ReleaseId) -> ReleaseRecord:

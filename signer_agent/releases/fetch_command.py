@@ -118,16 +118,16 @@ def _fetch_status(context: CommandContext, directory: str) -> None:
 
 
 def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
-    ceremony_state = _find_valid_release(context, release)
-    published, _ = fetch_published(context.agent, ceremony_state)
+    ceremony = _find_valid_release(context, release)
+    published, _ = fetch_published(context.agent, ceremony)
     # Write the status file first, so that a new bundle is never in a directory with an older status file.
     # The bundle's file name is computed locally, because a name from the coordinator would be untrusted.
     status, bundle = _write(
-        directory, {STATUS_NAME: published.status, bundle_name(ceremony_state): published.bundle}
+        directory, {STATUS_NAME: published.status, bundle_name(ceremony): published.bundle}
     )
-    sidecars = write_sidecars(directory, ceremony_state.release, published.beside)
+    sidecars = write_sidecars(directory, ceremony.release, published.beside)
     record = context.record(release)
-    has_files, command = _verify_command(context, ceremony_state, directory, bundle, status)
+    has_files, command = _verify_command(context, ceremony, directory, bundle, status)
     if context.as_json:
         print_json(
             {
@@ -162,9 +162,9 @@ def _find_valid_release(context: CommandContext, release: ReleaseId) -> Ceremony
     """Return a version's valid regular release or, failing that, its valid break-glass release."""
     agent, record = context.agent, context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
-        for ceremony_state in reversed(approved_releases(agent.history, release)):
-            if validity_of(ceremony_state, agent.state, agent.history, at=now()).condition is wanted:
-                return ceremony_state
+        for ceremony in reversed(approved_releases(agent.history, release)):
+            if validity_of(ceremony, agent.state, agent.history, at=now()).condition is wanted:
+                return ceremony
     code = STATE_CODES.get(record.verdict.state, "bundle.missing")
     label, arguments = "To see the release's status, run:", f"show {release.argument}"
     if code == "release.waiting":
@@ -192,23 +192,23 @@ def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:
 
 
 def _verify_command(
-    context: CommandContext, ceremony_state: CeremonyState, directory: str, bundle: str, status: str
+    context: CommandContext, ceremony: CeremonyState, directory: str, bundle: str, status: str
 ) -> tuple[bool, str]:
     """Return whether the release's files are available locally, and a command that verifies the release."""
     agent = context.agent
-    names = [subject.name for subject in ceremony_state.request.artifacts if subject.uri is None]
+    names = [subject.name for subject in ceremony.request.artifacts if subject.uri is None]
     places = [directory, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
     candidates = ([os.path.join(place, name) for name in names] for place in places)
     found = next(filter(None, ([*filter(os.path.isfile, candidate)] for candidate in candidates)), [])
     paths = (found or [os.path.join(directory, name) for name in names])[:_MAX_NAMED_FILES]
     arguments = [os.path.join(os.curdir, path) if path.startswith("-") else path for path in paths]
     if not names:
-        arguments = ["--image", images_in(ceremony_state.request.artifacts)[0].pinned]
-    arguments += ["--trust", str(agent.home.trust_file), "--version", ceremony_state.request.version]
+        arguments = ["--image", images_in(ceremony.request.artifacts)[0].pinned]
+    arguments += ["--trust", str(agent.home.trust_file), "--version", ceremony.request.version]
     is_same_directory = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
     if not is_same_directory or agent.trust.status_url:
         arguments += ["--bundle", bundle, "--status", status]
-    if ceremony_state.request.action is Action.BREAK_GLASS:
+    if ceremony.request.action is Action.BREAK_GLASS:
         arguments.append("--allow-break-glass")
     if is_demo(agent.state.policy):
         arguments.append("--allow-demo")

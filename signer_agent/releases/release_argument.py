@@ -121,7 +121,7 @@ def select_only_request(ceremonies: Sequence[CeremonyState]) -> CeremonyState:
     error = UserFacingError("usage.request", reason, "Select one of them by adding its --request option.")
     error.warnings = tuple(
         f"{request_option(request)}: {request.action}, requested by {request.signer}"
-        for request in (ceremony_state.request for ceremony_state in ceremonies[-_MAX_SHOWN_REQUESTS:])
+        for request in (ceremony.request for ceremony in ceremonies[-_MAX_SHOWN_REQUESTS:])
     )
     raise error
 

@@ -35,9 +35,9 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
     """
     for last in last_releases(agent.history, request.product):
         if last.version != request.version and last.action is Action.RELEASE:
-            ceremony_state = load_ceremony(agent.history, last.digest)
-            if _validity_of(agent, ceremony_state) in (Validity.GOOD, Validity.AWAITS_WITNESS):
-                return ceremony_state
+            ceremony = load_ceremony(agent.history, last.digest)
+            if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
+                return ceremony
     return None
 
 
@@ -85,11 +85,11 @@ def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
         read_payload(_request_payload(history, stored), Request) for stored in _with_progress(commits)
     )
     invalidated = {release: find_invalidated(agent, release) for release in map(ReleaseId.of, requests)}
-    return [ceremony_state for ceremony_state in invalidated.values() if ceremony_state is not None]
+    return [ceremony for ceremony in invalidated.values() if ceremony is not None]
 
 
-def _validity_of(agent: Agent, ceremony_state: CeremonyState) -> Validity:
-    return validity_of(ceremony_state, agent.state, agent.history, at=now()).condition
+def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:
+    return validity_of(ceremony, agent.state, agent.history, at=now()).condition
 
 
 def _request_payload(history: LogHistory, commit: StoredEntry) -> bytes:

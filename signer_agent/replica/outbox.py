@@ -260,11 +260,11 @@ def _has_all_files(request: Request, rejected: Request) -> bool:
     return all(artifact.digest.sha256 in hashes for artifact in rejected.artifacts)
 
 
-def _has_reconsidered(rejection: Statement, ceremony_state: CeremonyState) -> bool:
+def _has_reconsidered(rejection: Statement, ceremony: CeremonyState) -> bool:
     """Return whether the signer of a lost rejection has rejected the given request, or approved it later."""
     return any(
         isinstance(decision, Rejection) or decision.signed_at > rejection.signed_at
-        for decision in (signed.decision for signed in ceremony_state.ceremony.decisions)
+        for decision in (signed.decision for signed in ceremony.decisions)
         if decision.signer == rejection.signer
     )
 

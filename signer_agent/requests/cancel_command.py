@@ -31,14 +31,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        ceremony_state = context.choose(options.release, options.request, prefer_own=True)
-        if context.name not in ceremony_state.request.requesters:
-            context.check_open(ceremony_state)
-            reason = (
-                f"You cannot cancel {options.release} because {ceremony_state.request.signer} requested it"
-            )
+        ceremony = context.choose(options.release, options.request, prefer_own=True)
+        if context.name not in ceremony.request.requesters:
+            context.check_open(ceremony)
+            reason = f"You cannot cancel {options.release} because {ceremony.request.signer} requested it"
             command = context.command(
-                f"reject {ceremony_state.release} {request_option(ceremony_state.request)} --reason TEXT"
+                f"reject {ceremony.release} {request_option(ceremony.request)} --reason TEXT"
             )
             raise UserFacingError("request.not_yours", reason, "To reject it instead, run:", command=command)
-        return reject(context, ceremony_state, options.reason, yes=options.yes)
+        return reject(context, ceremony, options.reason, yes=options.yes)

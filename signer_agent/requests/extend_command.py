@@ -36,17 +36,15 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        ceremony_state = context.choose(options.release, options.request, prefer_own=True)
-        context.check_open(ceremony_state)
-        deadline = end_of(options.deadline, ceremony_state.deadline, context.agent.state.settings)
+        ceremony = context.choose(options.release, options.request, prefer_own=True)
+        context.check_open(ceremony)
+        deadline = end_of(options.deadline, ceremony.deadline, context.agent.state.settings)
         draft = Extension(
-            signer=context.name, signed_at=now(), request=ceremony_state.request.digest, deadline=deadline
+            signer=context.name, signed_at=now(), request=ceremony.request.digest, deadline=deadline
         )
         check_draft(context.agent, draft)
-        subject, later = describe_request(ceremony_state.request), time_text(deadline)
-        context.screen.say(
-            Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony_state.deadline)}."
-        )
+        subject, later = describe_request(ceremony.request), time_text(deadline)
+        context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(ceremony.deadline)}.")
         context.screen.line(f"Extend the deadline to {later}?")
         confirm(yes=options.yes)
         sign_and_send(context.agent, draft)

@@ -28,13 +28,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Options) -> int:
     with open_context(options) as context:
-        ceremony_state = context.choose(options.release, options.request, prefer_own=True)
-        context.check_open(ceremony_state)
+        ceremony = context.choose(options.release, options.request, prefer_own=True)
+        context.check_open(ceremony)
         # A reminder has no content that the signer would need to review, so there is no confirmation prompt.
         sign_and_send(
-            context.agent,
-            Reminder(signer=context.name, signed_at=now(), request=ceremony_state.request.digest),
+            context.agent, Reminder(signer=context.name, signed_at=now(), request=ceremony.request.digest)
         )
         return context.finish(
-            options.release, f"You signed a reminder about {describe_request(ceremony_state.request)}."
+            options.release, f"You signed a reminder about {describe_request(ceremony.request)}."
         )

@@ -36,22 +36,22 @@ def run(options: Options) -> int:
     with open_context(options) as context:
         ceremonies = context.ceremonies(release)
         emergencies = [
-            ceremony_state
-            for ceremony_state in ceremonies
-            if ceremony_state.is_committed and ceremony_state.request.action is Action.BREAK_GLASS
+            ceremony
+            for ceremony in ceremonies
+            if ceremony.is_committed and ceremony.request.action is Action.BREAK_GLASS
         ]
-        ceremony_state = (
+        ceremony = (
             select_by_prefix(ceremonies, options.request)
             if options.request
             else (emergencies or ceremonies)[-1]
         )
         own = context.agent.attachments(
-            {report.text for report in ceremony_state.declarations(Report) if report.signer == context.name}
+            {report.text for report in ceremony.declarations(Report) if report.signer == context.name}
         )
         if any(attachment.content == text.content for attachment in own.values()):
             return context.finish(release, f"You have already submitted this incident report for {release}.")
         draft = Report(
-            signer=context.name, signed_at=now(), request=ceremony_state.request.digest, text=text.digest
+            signer=context.name, signed_at=now(), request=ceremony.request.digest, text=text.digest
         )
         check_draft(context.agent, draft)
         context.screen.line(f"Submit this incident report for the break-glass release of {release}?")

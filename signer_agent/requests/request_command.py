@@ -112,11 +112,7 @@ def run(options: Options) -> int:
 
     with open_context(options) as context, private_directory() as directory:
         return request_again(
-            context,
-            options.deadline,
-            ApprovalOptions.of(options),
-            directory,
-            no_approve=options.no_approve,
+            context, options.deadline, ApprovalOptions.of(options), directory, no_approve=options.no_approve
         )
 
 
@@ -221,14 +217,12 @@ def _find_earlier_request(context: CommandContext, release: ReleaseId) -> Ceremo
     compromised machine signer could claim to act for anyone.
     """
     ceremonies = [
-        ceremony_state
-        for ceremony_state in ceremonies_of(context.agent.history, *release)
-        if ceremony_state.request.action.releases
+        ceremony
+        for ceremony in ceremonies_of(context.agent.history, *release)
+        if ceremony.request.action.releases
     ]
-    approved = [ceremony_state for ceremony_state in ceremonies if ceremony_state.is_committed]
-    if known := approved or [
-        ceremony_state for ceremony_state in ceremonies if ceremony_state.request.signer == context.name
-    ]:
+    approved = [ceremony for ceremony in ceremonies if ceremony.is_committed]
+    if known := approved or [ceremony for ceremony in ceremonies if ceremony.request.signer == context.name]:
         return known[-1]
     reason = f"No files were specified for {release}"
     raise UserFacingError("usage.arguments", reason, "List the files, or their directory, after the release.")

@@ -83,7 +83,7 @@ def submit_request(
     context: CommandContext,
     params: RequestParams,
     files: LocalArtifacts,
-    approval_options: ApprovalOptions,
+    options: ApprovalOptions,
     directory: str,
     *,
     no_approve: bool,
@@ -115,23 +115,19 @@ def submit_request(
     check_approvable(files, None)
     if not approves:
         context.screen.line()
-        confirm(yes=approval_options.yes)
+        confirm(yes=options.yes)
         request = send_request(agent, draft)
         return context.finish(params.release, f"You requested {subject}.", {"request": request.digest})
 
-    approval = confirm_checks(
-        context, draft_approval(agent, request, approval_options), review, approval_options
-    )
+    approval = confirm_checks(context, draft_approval(agent, request, options), review, options)
     noun, roles = _NOUNS.get(request.action, request.action), describe_approval([approval])
     question = f"Request this {noun} and approve it{roles}?" if roles else f"Request and approve this {noun}?"
     question = f"Approve this {noun}{roles}?" if earlier else question
     # --reason describes the release and was written before the requester saw any warnings. It justifies the
     # warnings only if the requester also used --yes or --accept-warnings.
-    justification = (
-        approval_options.reason if approval_options.yes or approval_options.accepted_warnings else None
-    )
-    accepted = approval_options.accepted_warnings | _IMPLICITLY_ACCEPTED
-    consent_options = replace(approval_options, accepted_warnings=accepted, reason=justification)
+    justification = options.reason if options.yes or options.accepted_warnings else None
+    accepted = options.accepted_warnings | _IMPLICITLY_ACCEPTED
+    consent_options = replace(options, accepted_warnings=accepted, reason=justification)
     comment = obtain_consent(context, question, review, consent_options)
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)

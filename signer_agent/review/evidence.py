@@ -56,12 +56,12 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
     return evidence
 
 
-def read_evidence(agent: Agent, ceremony_state: CeremonyState) -> dict[str, bytes]:
+def read_evidence(agent: Agent, ceremony: CeremonyState) -> dict[str, bytes]:
     """Return the contents of a request's available evidence files, keyed by name.
 
     Files that share a name are omitted, because one of them could otherwise hide the other.
     """
-    listed = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
+    listed = () if isinstance(ceremony.notes, Unreadable) else ceremony.notes.evidence
     uses = Counter(evidence.name for evidence in listed)
     named = [evidence for evidence in listed[:MAX_EVIDENCE_FILES] if uses[evidence.name] == 1]
     found = agent.attachments({evidence.attachment for evidence in named})

@@ -47,31 +47,26 @@ class RequestContext(Frozen):
     """This signer's name, if they signed a rejection of these files that never reached the log."""
 
 
-def findings_from_log(
-    request: Request, request_context: RequestContext, *, at: datetime
-) -> Iterator[Finding]:
+def findings_from_log(request: Request, context: RequestContext, *, at: datetime) -> Iterator[Finding]:
     """Yield all findings about a request that can be derived from the log."""
     if request.on_behalf_of is not None:
         says = f"The machine signer {request.signer} claims to act on behalf of {request.on_behalf_of}"
         yield Finding(code="by-machine", mark=Severity.CLAIM, says=says)
-    for ceremony_state in request_context.ceremonies:
-        if ceremony_state.request.digest == request.digest:
-            yield from _find_missing_texts(ceremony_state, request_context)
-            yield from _find_rejections(ceremony_state)
-    if name := request_context.unlogged_objector:
+    for ceremony in context.ceremonies:
+        if ceremony.request.digest == request.digest:
+            yield from _find_missing_texts(ceremony, context)
+            yield from _find_rejections(ceremony)
+    if name := context.unlogged_objector:
         yield _critical(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
         yield _warning("waiver", f"The request waives these checks: {names_text(sorted(request.waivers))}")
     if not request.action.releases:
-        yield from _find_affected_releases(request, request_context)
+        yield from _find_affected_releases(request, context)
         return
-    yield from _find_other_requests(request, request_context.ceremonies)
-    yield from _find_revocations(request, request_context.revocations, at)
-    if not any(
-        ceremony_state.is_committed and ceremony_state.request.action.releases
-        for ceremony_state in request_context.ceremonies
-    ):
-        yield from find_suspicious_version(request.version, request_context.last_versions)
+    yield from _find_other_requests(request, context.ceremonies)
+    yield from _find_revocations(request, context.revocations, at)
+    if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):
+        yield from find_suspicious_version(request.version, context.last_versions)
     yield from find_suspicious_names([subject.name for subject in request.artifacts])
 
 
@@ -93,27 +88,23 @@ def find_suspicious_names(names: Sequence[str]) -> Iterator[Finding]:
         yield _warning("look-alike-name", f"{count_text(len(odd), 'file name')} could be misread", odd)
 
 
-def _find_missing_texts(ceremony_state: CeremonyState, request_context: RequestContext) -> Iterator[Finding]:
-    notes = ceremony_state.notes
+def _find_missing_texts(ceremony: CeremonyState, context: RequestContext) -> Iterator[Finding]:
+    notes = ceremony.notes
     if isinstance(notes, Unreadable):  # The review has its own finding for this.
         return
-    if notes.reason is not None and notes.reason not in request_context.attachments:
-        yield _critical(
-            "reason-missing", f"The reason from {ceremony_state.request.signer} was erased or withheld"
-        )
-    if missing := [
-        evidence.name for evidence in notes.evidence if evidence.name not in request_context.evidence
-    ]:
+    if notes.reason is not None and notes.reason not in context.attachments:
+        yield _critical("reason-missing", f"The reason from {ceremony.request.signer} was erased or withheld")
+    if missing := [evidence.name for evidence in notes.evidence if evidence.name not in context.evidence]:
         yield _warning("evidence-missing", "Evidence listed in the request was erased or withheld", missing)
 
 
-def _find_rejections(ceremony_state: CeremonyState) -> Iterator[Finding]:
-    if rejecting := ceremony_state.objectors:
+def _find_rejections(ceremony: CeremonyState) -> Iterator[Finding]:
+    if rejecting := ceremony.objectors:
         yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected this request")
 
 
 def find_other_signers_warnings(
-    ceremony_state: CeremonyState, attached: AttachmentSet, own: Iterable[Finding]
+    ceremony: CeremonyState, attached: AttachmentSet, own: Iterable[Finding]
 ) -> Iterator[Finding]:
     """Yield findings for the warnings that other signers reported but the local review did not find.
 
@@ -127,7 +118,7 @@ def find_other_signers_warnings(
     }
     theirs = [
         (decision.decision.signer, finding)
-        for decision in ceremony_state.ceremony.decisions
+        for decision in ceremony.decisions
         for finding in attached.findings(decision.decision)
         if finding.is_warning
         and finding.code != COLLEAGUE_WARNED
@@ -150,31 +141,24 @@ def find_other_signers_warnings(
 
 def _find_other_requests(request: Request, ceremonies: Iterable[CeremonyState]) -> Iterator[Finding]:
     others = [
-        ceremony_state
-        for ceremony_state in ceremonies
-        if ceremony_state.request.action.releases and ceremony_state.request.digest != request.digest
+        ceremony
+        for ceremony in ceremonies
+        if ceremony.request.action.releases and ceremony.request.digest != request.digest
     ]
     rejecting: set[str] = set()
-    for ceremony_state in others:
+    for ceremony in others:
         # After a regular release is approved, earlier rejections no longer matter: a full quorum saw them.
-        is_settled = ceremony_state.is_committed and ceremony_state.request.action is Action.RELEASE
-        rejecting = set() if is_settled else rejecting | ceremony_state.objectors
+        is_settled = ceremony.is_committed and ceremony.request.action is Action.RELEASE
+        rejecting = set() if is_settled else rejecting | ceremony.objectors
     if rejecting:
         names = names_text(sorted(rejecting))
         yield _warning("rejected-before", f"{names} rejected an earlier request for this version")
 
-    differing = [
-        ceremony_state
-        for ceremony_state in others
-        if set(ceremony_state.request.artifacts) != set(request.artifacts)
-    ]
+    differing = [ceremony for ceremony in others if set(ceremony.request.artifacts) != set(request.artifacts)]
     replaced = find_superseded(request)
-    if any(ceremony_state.is_committed for ceremony_state in differing):
+    if any(ceremony.is_committed for ceremony in differing):
         yield _warning("other-release", "This version was already released with different files")
-    elif any(
-        ceremony_state.ending is None and ceremony_state.request.digest != replaced
-        for ceremony_state in differing
-    ):
+    elif any(ceremony.ending is None and ceremony.request.digest != replaced for ceremony in differing):
         yield _warning("other-request", "Another open request for this version has different files")
     elif differing:
         says = "An earlier request for this version had different files"
@@ -209,16 +193,16 @@ def _find_revocations(
             yield _warning("held-before", f"The request contains files that were affected by {stop}")
 
 
-def _find_affected_releases(request: Request, request_context: RequestContext) -> Iterator[Finding]:
+def _find_affected_releases(request: Request, context: RequestContext) -> Iterator[Finding]:
     """Warn if a revocation or hold would affect releases other than the version that it names.
 
     A revocation applies to its files in every version. An attacker could therefore disable the newest
     release by listing its files in a harmless-looking revocation of an old version.
     """
     released = [
-        ceremony_state.request
-        for ceremony_state in request_context.ceremonies
-        if ceremony_state.is_committed and ceremony_state.request.action.releases
+        ceremony.request
+        for ceremony in context.ceremonies
+        if ceremony.is_committed and ceremony.request.action.releases
     ]
     if not released:
         yield _warning("never-released", f"{request.product} {request.version} was never released")
@@ -227,8 +211,8 @@ def _find_affected_releases(request: Request, request_context: RequestContext) -
         yield _critical(
             "other-files", "The request also affects files that were never in this version", unrelated
         )
-    if request_context.sharing_versions:
-        versions = names_text(request_context.sharing_versions)
+    if context.sharing_versions:
+        versions = names_text(context.sharing_versions)
         yield _warning("shared-files", f"The request also affects files in {request.product} {versions}")
 
 

@@ -63,13 +63,13 @@ class AutoApprover:
             if request in agent.state.open_ceremonies
         }
         for request in [*agent.state.open_ceremonies]:
-            ceremony_state = agent.state.open_ceremonies.get(request)
+            ceremony = agent.state.open_ceremonies.get(request)
             due, pause, last_reason = self._retries.get(request, (0, 0, ""))
-            if ceremony_state is None or time.monotonic() < due or not _is_for_machine(agent, ceremony_state):
+            if ceremony is None or time.monotonic() < due or not _is_for_machine(agent, ceremony):
                 continue
-            release = f"{ceremony_state.request.product} {ceremony_state.request.version}"
+            release = f"{ceremony.request.product} {ceremony.request.version}"
             try:
-                _approve(agent, ceremony_state)
+                _approve(agent, ceremony)
                 self._screen.say(Severity.PROVED, f"Approved {release}, which matches the local build.")
             except QuorumsealError as error:
                 reason = explain(error, agent.home.option).reason
@@ -79,12 +79,12 @@ class AutoApprover:
                 self._retries[request] = time.monotonic() + pause, pause, reason
 
 
-def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
+def _is_for_machine(agent: Agent, ceremony: CeremonyState) -> bool:
     """Return whether a request is waiting for this machine signer and can be approved automatically.
 
     Revocations, break-glass releases, and their ratifications always require a decision by people.
     """
-    request, invited = ceremony_state.request, invited_approvers(ceremony_state, agent.state).values()
+    request, invited = ceremony.request, invited_approvers(ceremony, agent.state).values()
     if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
         return False
     unarrived = (item.statement for item in agent.outbox.undelivered())
@@ -96,8 +96,8 @@ def _is_for_machine(agent: Agent, ceremony_state: CeremonyState) -> bool:
     return not any(state.is_committed and state.request.action is Action.BREAK_GLASS for state in others)
 
 
-def _approve(agent: Agent, ceremony_state: CeremonyState) -> None:
-    request = ceremony_state.request
+def _approve(agent: Agent, ceremony: CeremonyState) -> None:
+    request = ceremony.request
     draft = draft_approval(agent, request, _DEFAULT_OPTIONS)
     check_may_approve(agent, draft, request)
     # Search only this release's build directory. A download or a file in the working directory could be the
@@ -107,7 +107,7 @@ def _approve(agent: Agent, ceremony_state: CeremonyState) -> None:
     files = LocalArtifacts(hashed=tuple(find_artifacts(request, (), [built], no_progress)))
     check_approvable(files, "")
     with private_directory() as directory:
-        review = review_request(agent, request, files, read_evidence(agent, ceremony_state), directory)
+        review = review_request(agent, request, files, read_evidence(agent, ceremony), directory)
     # Findings about the contents of the files are for people to judge, so the approval only records them. Any
     # other warning prevents the approval, because no one is present to accept it with --accept-warnings.
     content_findings = [finding for finding in review.inspection.findings if finding.code != INSPECTOR_FAILED]
