@@ -63,13 +63,9 @@ class OfflineTransport:
 
     def get_pending(self) -> PendingPolicyChanges:
         items = [item for item in self._read() if isinstance(item, Proposal | SignedItem)]
-        return PendingPolicyChanges(
-            proposals=tuple(item for item in items if isinstance(item, Proposal)),
-            enrollments=tuple(
-                item.envelope for item in items if isinstance(item, SignedItem) and item.is_enrollment
-            ),
-            invited=(),
-        )
+        proposals = tuple(item for item in items if isinstance(item, Proposal))
+        enrollments = (item.envelope for item in items if isinstance(item, SignedItem) and item.is_enrollment)
+        return PendingPolicyChanges(proposals=proposals, enrollments=tuple(enrollments), invited=())
 
     def get_published(self, request: str | None) -> PublishedRelease:
         raise _needs_network("Downloading the status file" if request is None else "Downloading a bundle")

@@ -93,14 +93,8 @@ def run(options: Options) -> int:
             invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
     if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
-        print_json(
-            {
-                "done": True,
-                "directory": str(directory.path),
-                "address": settings.address,
-                "invitations": lines,
-            }
-        )
+        path = str(directory.path)
+        print_json({"done": True, "directory": path, "address": settings.address, "invitations": lines})
     else:
         _draw(settings, invitations)
     return ExitCode.DONE

@@ -144,12 +144,8 @@ def _read_entry(
         product=merge_option("product", options.product),
         version=merge_option("version", options.version),
     )
-    return ManifestEntry(
-        path=fields.text("image") if is_image else path_in("path"),
-        trust=trust,
-        options=entry_options,
-        is_image=is_image,
-    )
+    location = fields.text("image") if is_image else path_in("path")
+    return ManifestEntry(path=location, trust=trust, options=entry_options, is_image=is_image)
 
 
 def _verify_under_one_trust(

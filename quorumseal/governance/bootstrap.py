@@ -60,16 +60,10 @@ def draft_first_policy(
     policy_file: str, enrollments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
 ) -> Proposal:
     """Draft the first root of trust and policy. If a name enrolled twice, the later enrollment is used."""
-    keyring = Keyring(
-        signing={enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key},
-        agents={
-            enrollment.name: enrollment.agent_key
-            for enrollment in enrollments
-            if enrollment.key and enrollment.agent_key
-        },
-        origin=origin,
-        log_key=log_key,
-    )
+    with_keys = [enrollment for enrollment in enrollments if enrollment.key]
+    signing = {enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key}
+    agents = {enrollment.name: enrollment.agent_key for enrollment in with_keys if enrollment.agent_key}
+    keyring = Keyring(signing=signing, agents=agents, origin=origin, log_key=log_key)
     return draft(_read_first_config(policy_file), keyring, DraftBase(), at=at)
 
 

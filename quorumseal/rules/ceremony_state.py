@@ -199,12 +199,8 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
                 declared=(*ceremony_state.declared, LoggedDeclaration(at=entry.at, declaration=declaration)),
             )
         case _:
-            return replace(
-                ceremony_state,
-                chain=(*ceremony_state.chain, logged),
-                ending=end_reason_of(entry),
-                ended_at=entry.at,
-            )
+            chain = (*ceremony_state.chain, logged)
+            return replace(ceremony_state, chain=chain, ending=end_reason_of(entry), ended_at=entry.at)
 
 
 def end_reason_of(entry: Entry) -> EndReason:

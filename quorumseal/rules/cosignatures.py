@@ -155,14 +155,7 @@ class CosignatureTracker(JsonObject):
 
     def with_status_seen(self, cosigned: CosignedStatus, threshold: int) -> "CosignatureTracker":
         """Record a cosignature on a status entry, and advance ``witnessed_status`` if there are enough."""
-        ahead = (
-            *(
-                cosigned_status
-                for cosigned_status in self.ahead
-                if cosigned_status.witness != cosigned.witness
-            ),
-            cosigned,
-        )
+        ahead = (*(other for other in self.ahead if other.witness != cosigned.witness), cosigned)
         if len(ahead) < threshold:
             return replace(self, ahead=ahead)
         witnessed = min(cosigned_status.status for cosigned_status in ahead)

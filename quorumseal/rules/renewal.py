@@ -179,13 +179,8 @@ def check_renewal(
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
         return
-    original = find_original_approval(
-        ceremony,
-        ceremonies_of(history, ceremony.request.product, ceremony.request.version),
-        key,
-        state,
-        history,
-    )
+    ceremonies = ceremonies_of(history, ceremony.request.product, ceremony.request.version)
+    original = find_original_approval(ceremony, ceremonies, key, state, history)
     require(
         notes == replace(require_readable(decision_notes(original)), renews=original.digest)
         and approval.signer == original.signer

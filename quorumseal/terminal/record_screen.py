@@ -264,16 +264,9 @@ def _draw_unreported_warnings(
 def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
     screen.line()
     screen.line("Digests")
-    screen.facts(
-        [
-            *(
-                (quote_untrusted_name(digest.name), digest.digest)
-                for digest in (*record.files, *record.evidence)
-            ),
-            *((f"{request.kind} by {request.requester}", request.digest) for request in record.requests),
-            ("Witnessed by", names_text(record.witnesses)),
-        ]
-    )
+    files = [(quote_untrusted_name(file.name), file.digest) for file in (*record.files, *record.evidence)]
+    requests = [(f"{request.kind} by {request.requester}", request.digest) for request in record.requests]
+    screen.facts([*files, *requests, ("Witnessed by", names_text(record.witnesses))])
 
 
 def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: bool = False) -> None:

@@ -83,12 +83,10 @@ class ChannelPool:
             retry_seconds: How many seconds to keep retrying after all addresses have failed once.
             time_budget: The limit on the total time spent in RPCs.
         """
-        self._address, self._organization, self._key, self._retry_seconds = (
-            address,
-            organisation,
-            key,
-            retry_seconds,
-        )
+        self._address = address
+        self._organization = organisation
+        self._key = key
+        self._retry_seconds = retry_seconds
         self._channels = [_open_channel(target, certificate_pem) for target in read_addresses(address)]
         self.time_budget, self._current = time_budget, 0
         self._token: AuthToken | None = None

@@ -198,13 +198,8 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
     Raises ``QuorumsealError`` if the invitation has been used or has expired.
     """
     address, organisation = invitation.address, invitation.organisation
-    transport = connect(
-        address,
-        certificate_pem,
-        organisation,
-        invitation.key,
-        allowance=CoordinatorTimeBudget(COMMAND_SECONDS),
-    )
+    budget = CoordinatorTimeBudget(COMMAND_SECONDS)
+    transport = connect(address, certificate_pem, organisation, invitation.key, allowance=budget)
     with closing(transport) as connection:
         return connection.needs_signing_key()
 

@@ -78,14 +78,8 @@ def run(options: Options) -> int:
                 context, review, as_page=options.html, as_json=context.as_json, source=options.repository
             )
         if context.as_json:
-            print_json(
-                {
-                    "record": plain(record),
-                    "request": ceremony.request.digest,
-                    "findings": plain(review.findings),
-                    "diff": diff,
-                }
-            )
+            digest, findings = ceremony.request.digest, plain(review.findings)
+            print_json({"record": plain(record), "request": digest, "findings": findings, "diff": diff})
             return ExitCode.DONE
 
         draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings)

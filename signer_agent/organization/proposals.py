@@ -191,12 +191,9 @@ def report_proposal(
         return
     screen = open_screen(as_json=False)
     if is_adopted:
+        stale_signers = {member for members in competing.values() for member in members}
         _draw_adopted(
-            agent,
-            screen,
-            review,
-            has_new_root=proposal.root is not None,
-            stale_signers={member for members in competing.values() for member in members},
+            agent, screen, review, has_new_root=proposal.root is not None, stale_signers=stale_signers
         )
         for key in outdated_keys:
             screen.say(Severity.WARNING, f"{release_keys.outdated_key_warning(key)}.")

@@ -52,13 +52,9 @@ def request_stop(options: Options, action: Action) -> int:
             reason=options.reason,
             supersede=options.supersede,
         )
+        consent = ApprovalOptions.of(options)
         return submit_request(
-            context,
-            params,
-            LocalArtifacts(),
-            ApprovalOptions.of(options),
-            directory,
-            no_approve=options.no_approve,
+            context, params, LocalArtifacts(), consent, directory, no_approve=options.no_approve
         )
 
 
