@@ -20,13 +20,13 @@ from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state_machine import is_logged
 from quorumseal.rules.statements import read_statement
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.time_budget import STATEMENT_SECONDS
 from quorumseal.wire.transfer_files import (
     CosignedCheckpoint,
     SignedItem,
     read_transfer_file,
     write_transfer_file,
 )
+from quorumseal.wire.transport import STATEMENT_SECONDS
 from signer_agent.agent import Agent
 from signer_agent.replica.attachments import stored_digests
 from signer_agent.replica.errors import withheld_error

@@ -2,9 +2,9 @@
 """The gRPC API that agents call, as defined in ``protos/``.
 
 ``api_server`` listens on a TLS port and runs one asyncio event loop for all callers. Every RPC first passes
-through ``dispatch``, which identifies the caller with ``authentication`` and applies the per-caller limits in
-``caller_limits``. The request body is read only after that, so an unauthenticated client cannot make the
-server parse or buffer large messages.
+through ``dispatch``, which uses ``callers`` to authenticate the caller and to apply the per-caller limits.
+The request body is read only after that, so an unauthenticated client cannot make the server parse or buffer
+large messages.
 
 ``servicer`` has one method for each RPC. It relies on ``log_paging`` to serve the log with long polling.
 Blocking work runs in a thread pool or in the writer thread, and its CPU time is charged to the caller.

@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.grpc_api.callers import ConcurrencySlot
 from coordinator.writer.writer import Writer
 from quorumseal.errors import require
 from quorumseal.wire.transport import LogPage

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 from google.protobuf.json_format import ParseDict
 from google.protobuf.message import Message
 
-from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.grpc_api.callers import ConcurrencySlot
 from coordinator.grpc_api.log_paging import LogPager
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.membership import Membership, run_maintenance, take_enrollment

@@ -7,7 +7,8 @@ An organization can replace its log with a new log, for example after a loss. Th
 share one table, and each log records the position of its first entry.
 
 A database that was restored from an old backup must never be extended, because the coordinator would sign a
-second history. ``rollback_detector`` prevents that, with the help of the file in ``high_water_mark``.
+second history. ``rollback_detector`` prevents that, with the help of a file outside the database, the
+high-water mark.
 
 The remaining modules serve the operator. ``backup`` copies and restores a database, ``log_import`` imports
 missing entries from an agent's log export, and ``upgrade`` migrates an older database.

@@ -12,7 +12,7 @@ from sqlalchemy import func, select
 from coordinator.log.backup import write_backup
 from coordinator.storage.engines import Engines
 from coordinator.storage.migrations import migrate
-from coordinator.storage.sessions import WRITER_LOCK, has_other_coordinator
+from coordinator.storage.postgresql import WRITER_LOCK, has_other_coordinator
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import read_version
 from coordinator.storage.tables import VERSION

@@ -16,14 +16,19 @@ from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operator_changes import read_pending
 from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
-from coordinator.server.addresses import find_free_port, host_of, port_of
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
-from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    DataDirectory,
+    find_free_port,
+    host_of,
+    port_of,
+    read_settings,
+)
 from coordinator.storage.engines import file_of
-from coordinator.storage.postgresql import count_replicas, is_synchronous
+from coordinator.storage.postgresql import count_replicas, has_serving_coordinator, is_synchronous
 from coordinator.storage.restore_detection import find_timeline
-from coordinator.storage.sessions import has_serving_coordinator
 from coordinator.storage.storage import Storage
 from quorumseal.cli.diagnostics import (
     DiagnosticResult,

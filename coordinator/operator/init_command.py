@@ -17,7 +17,6 @@ from coordinator.operator.new_data_dir import (
     read_layout,
     write_new_file,
 )
-from coordinator.server.addresses import is_loopback
 from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
     POLICY_FILE,
@@ -25,6 +24,7 @@ from coordinator.server.settings import (
     DataDirOption,
     add_directory_option,
     in_directory,
+    is_loopback,
 )
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError

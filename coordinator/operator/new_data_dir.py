@@ -12,25 +12,23 @@ from urllib.parse import parse_qs, urlsplit
 
 from coordinator.membership.store import load_membership
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.server.addresses import (
+from coordinator.server.settings import (
     DEFAULT_PORT,
     LOOPBACK_BY_WILDCARD,
+    POLICY_FILE,
+    SETTINGS_FILE,
+    CoordinatorSettings,
+    DataDirectory,
     are_reachable,
     find_free_port,
     host_of,
     is_address,
     is_loopback,
-    port_of,
-    with_port,
-)
-from coordinator.server.settings import (
-    POLICY_FILE,
-    SETTINGS_FILE,
-    CoordinatorSettings,
-    DataDirectory,
     locate_database,
+    port_of,
     read_settings,
     setting_line,
+    with_port,
 )
 from coordinator.storage.storage import Storage
 from quorumseal.cli.prompts import read_passphrase

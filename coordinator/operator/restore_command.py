@@ -33,7 +33,6 @@ from coordinator.operator.restore import (
     restore,
 )
 from coordinator.publication.documents import STATUS_NAME
-from coordinator.server.addresses import is_loopback
 from coordinator.server.bootstrap import origin_of
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
@@ -43,6 +42,7 @@ from coordinator.server.settings import (
     add_directory_option,
     change_setting,
     in_directory,
+    is_loopback,
     read_settings,
 )
 from coordinator.storage.engines import address_of

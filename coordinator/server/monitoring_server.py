@@ -25,8 +25,14 @@ from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from coordinator.process.metrics import COUNTED
-from coordinator.server.addresses import LOOPBACK_BY_WILDCARD, host_of, is_address, port_of, with_port
-from coordinator.server.settings import CoordinatorSettings
+from coordinator.server.settings import (
+    LOOPBACK_BY_WILDCARD,
+    CoordinatorSettings,
+    host_of,
+    is_address,
+    port_of,
+    with_port,
+)
 from quorumseal.addon_api.host import ADD_ON_FAILED
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen

@@ -2,19 +2,22 @@
 """Locates the coordinator's data directory, and reads and updates its ``coordinator.toml``.
 
 The operator's manual explains each setting.
+
+This module also parses and validates the ``HOST:PORT`` addresses that are used in settings and options.
 """
 
 import json
 import os
 import re
+import socket
 from argparse import ArgumentParser
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
 from coordinator.process.logging_setup import LoggingFormat
-from coordinator.server.addresses import are_reachable, is_address
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.signers import Key
@@ -26,10 +29,52 @@ from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.untrusted_text import shell_quote
 
+DEFAULT_PORT: Final = 7443
+LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing binds here
+_LABEL: Final = r"[A-Za-z0-9_][A-Za-z0-9_-]{0,62}"
+_ADDRESS: Final = re.compile(rf"({_LABEL}(\.{_LABEL}){{0,8}}|\[[0-9A-Fa-f:.]{{2,45}}\]):[0-9]{{1,5}}")
 DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
 POLICY_FILE: Final = "policy.toml"
 """The draft of the first policy. It is no longer read after the initial signers have signed it."""
+
+
+def is_address(text: str) -> bool:
+    return _ADDRESS.fullmatch(text) is not None and port_of(text) <= 0xFFFF
+
+
+def are_reachable(text: str) -> bool:
+    """Return whether every address in a comma-separated list is valid, with no wildcard host or port 0."""
+    return all(
+        is_address(address) and port_of(address) > 0 and host_of(address) not in LOOPBACK_BY_WILDCARD
+        for address in text.split(",")
+    )
+
+
+def host_of(address: str) -> str:
+    return address.rpartition(":")[0].strip("[]")
+
+
+def port_of(address: str) -> int:
+    return int(address.rpartition(":")[2])
+
+
+def with_port(address: str, port: int) -> str:
+    return f"{address.rpartition(':')[0]}:{port}"
+
+
+def is_loopback(address: str) -> bool:
+    with suppress(ValueError):
+        return ip_address(host_of(address)).is_loopback
+    return host_of(address) == "localhost"
+
+
+def find_free_port(listen: str) -> int:
+    """Bind to the address briefly, and return the port that was bound. Raise ``OSError`` if that fails."""
+    host = host_of(listen)
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    with socket.create_server((host, port_of(listen)), family=family) as probe:
+        return int(probe.getsockname()[1])
 
 
 class DataDirectory(Frozen):

@@ -10,7 +10,7 @@ and ``migrations`` upgrades older schemas.
 configuration that could lose a committed transaction in a power failure.
 
 Several coordinators can share a PostgreSQL database. ``writer_lock`` ensures that only one of them writes,
-and ``sessions`` shows which are connected. ``restore_detection`` and the replication queries in
-``postgresql`` provide the facts that distinguish a failover from a restore. ``database_copy`` copies a whole
-database for backups and restores.
+and ``postgresql`` has the queries that show which are connected. ``restore_detection`` and the replication
+queries in ``postgresql`` provide the facts that distinguish a failover from a restore. ``database_copy``
+copies a whole database for backups and restores.
 """

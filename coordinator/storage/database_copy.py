@@ -10,8 +10,8 @@ from sqlalchemy import Connection, Row, Table, insert, inspect, select
 
 from coordinator.storage.engines import Engines
 from coordinator.storage.migrations import tables_of
+from coordinator.storage.postgresql import read_coordinators
 from coordinator.storage.restore_detection import forget_location
-from coordinator.storage.sessions import read_coordinators
 from coordinator.storage.tables import attachments, identity, metadata
 from quorumseal.errors import UserFacingError
 

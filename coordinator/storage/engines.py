@@ -24,8 +24,14 @@ from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedError
 from coordinator.storage.files import open_private_file
-from coordinator.storage.postgresql import WRITE_TIMEOUTS, PostgresConnections
-from coordinator.storage.sessions import WRITE_MUTEX, RunningCoordinator, read_coordinators, read_lock_holder
+from coordinator.storage.postgresql import (
+    WRITE_MUTEX,
+    WRITE_TIMEOUTS,
+    PostgresConnections,
+    RunningCoordinator,
+    read_coordinators,
+    read_lock_holder,
+)
 from coordinator.storage.sqlite import sqlite_engine
 from quorumseal.errors import UserFacingError
 

@@ -33,16 +33,18 @@ from coordinator.process.clock import LogClock, elapsed_clock
 from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
 from coordinator.storage.errors import CannotWriteError, StandbyError
-from coordinator.storage.postgresql import WRITE_TIMEOUTS, force_replication, is_synchronous
-from coordinator.storage.sessions import (
+from coordinator.storage.postgresql import (
     FOLLOWER_LOCK,
     PROGRAM_NAME,
     SERVING_LOCK,
     WRITE_MUTEX,
+    WRITE_TIMEOUTS,
     WRITER_LOCK,
     end_silent_writer,
+    force_replication,
     has_other_coordinator,
     is_lock_held,
+    is_synchronous,
     read_clock,
 )
 from coordinator.storage.sqlite import lock_file

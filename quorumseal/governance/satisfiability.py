@@ -4,8 +4,8 @@
 A policy is unworkable if nothing could be released under it, if the log could not be witnessed, or if the
 administrators could never change it again.
 
-To do so, this module determines who can request and approve under a rule, and whether the rule's quorum can
-be reached. These functions examine a policy, not a particular request. They assume that every signer is
+Several functions determine who can request and approve under a rule, and whether the rule's quorum can be
+reached. These functions examine a policy, not a particular request. They assume that every signer is
 willing to approve. A person who has several roles provides only one of the required approvals.
 """
 

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defines how agents communicate with the coordinator, either over gRPC or through transfer files.
 
-``transport`` defines the operations that an agent needs. ``grpc_client`` implements them over the network.
-It uses ``channels`` to fail over between the coordinator's addresses, and ``time_budget`` to limit how long
-a command waits. ``transfer_files`` defines the file format for signers who have no network connection.
+``transport`` defines the operations that an agent needs, and limits how long a command waits for them.
+``grpc_client`` implements the operations over the network. It uses ``channels`` to fail over between the
+coordinator's addresses. ``transfer_files`` defines the file format for signers who have no network
+connection.
 
 The client and the coordinator share the remaining modules. ``auth_tokens`` and ``invitations`` identify the
 caller. ``messages`` and ``errors`` convert values to and from the protobuf types in ``v1``, and treat

@@ -22,7 +22,7 @@ from quorumseal.wire.errors import (
 )
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
-from quorumseal.wire.time_budget import CoordinatorTimeBudget
+from quorumseal.wire.transport import CoordinatorTimeBudget
 
 RETRY_SECONDS: Final = 10.0
 """How long to keep retrying. A standby takes over sooner than this, so commands survive a failover."""

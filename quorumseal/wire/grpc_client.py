@@ -35,8 +35,14 @@ from quorumseal.wire.messages import (
     read_object,
     write_envelope,
 )
-from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
-from quorumseal.wire.transport import LogPage, PendingDelivery, PendingPolicyChanges, PublishedRelease
+from quorumseal.wire.transport import (
+    COMMAND_SECONDS,
+    CoordinatorTimeBudget,
+    LogPage,
+    PendingDelivery,
+    PendingPolicyChanges,
+    PublishedRelease,
+)
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 CALL_SECONDS: Final = 10.0

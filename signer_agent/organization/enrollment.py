@@ -16,7 +16,7 @@ from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
+from quorumseal.wire.transport import COMMAND_SECONDS, CoordinatorTimeBudget
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
 from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrollment

@@ -6,9 +6,9 @@ have replaced other signers' keys with its own. To detect that, signers compare 
 separate channel, such as a call. The policy on the screen is built only from the bytes that the code covers.
 The initial signers also sign the first policy at this stage.
 
-This module also checks a verification code that the user received from a colleague and passed to ``join
---code``. The initial signers compare the digest of the first policy, because there is no log yet. Everyone
-who joins later compares the log's size and root hash. If they compared only the policy, a malicious
+This module also checks a verification code that the user received from a colleague and passed to
+``join --code``. The initial signers compare the digest of the first policy, because there is no log yet.
+Everyone who joins later compares the log's size and root hash. If they compared only the policy, a malicious
 coordinator could give them a different history under the same policy (a split view), which their agent would
 then cosign.
 """

@@ -16,8 +16,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.terminal.screen import megabyte_meter
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.time_budget import CoordinatorTimeBudget
-from quorumseal.wire.transport import LogPage, Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import timeout_error, unverifiable_response_error
 

@@ -28,9 +28,8 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.log_store import StoredLog
 from quorumseal.rules.state import LogState, append_entry, start_log
 from quorumseal.terminal.screen import count_meter
-from quorumseal.wire.time_budget import CoordinatorTimeBudget
 from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
-from quorumseal.wire.transport import Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, Transport
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
 from signer_agent.replica.replica import Replica

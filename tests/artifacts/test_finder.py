@@ -5,8 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.artifacts.finder import find_artifacts
-from quorumseal.artifacts.oci_manifests import check_not_manifest, is_manifest
+from quorumseal.artifacts.finder import check_not_manifest, find_artifacts, is_manifest
 from quorumseal.errors import QuorumsealError
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import START, request, subject

@@ -55,7 +55,7 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
     with GrpcOrg(str(tmp_path / "database")) as served:
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
             assert ask_raw(served, "GetPolicy", b"", (*token_of("dan"), *said))
-        monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
+        monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
         assert error_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
         error = error_of(served.link("dan").read_log, None, 0)
         assert "pipx install --force '.[agent]'" in explain_to_member(error).next_step

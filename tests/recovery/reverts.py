@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import pytest
 
-from coordinator.grpc_api import authentication
+from coordinator.grpc_api import callers
 from coordinator.log import rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -46,7 +46,7 @@ def issue_the_founding_trust_file(patch: pytest.MonkeyPatch) -> None:
 
 def lock_out_blocked_root_members(patch: pytest.MonkeyPatch) -> None:
     """The coordinator refuses every call from a blocked agent, even those needed to sign a policy."""
-    patch.setattr(authentication, "_OPEN_TO_BLOCKED_ROOT_MEMBERS", ())
+    patch.setattr(callers, "_OPEN_TO_BLOCKED_ROOT_MEMBERS", ())
 
 
 def spare_retired_keys(patch: pytest.MonkeyPatch) -> None:

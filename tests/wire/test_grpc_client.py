@@ -18,8 +18,7 @@ from quorumseal.wire.channels import MAX_ANSWER_BYTES
 from quorumseal.wire.errors import ERROR_TRAILER, write_error
 from quorumseal.wire.grpc_client import connect, fetch_certificate
 from quorumseal.wire.invitations import certificate_fingerprint
-from quorumseal.wire.time_budget import CoordinatorTimeBudget
-from quorumseal.wire.transport import Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, Transport
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.grpc_org import TLS, error_of

@@ -15,7 +15,7 @@ from coordinator.log.rollback_detector import find_rollback
 from coordinator.process.clock import LogClock
 from coordinator.publication.documents import StatusSigner
 from coordinator.server.coordinator import running
-from coordinator.storage.sessions import WRITER_LOCK
+from coordinator.storage.postgresql import WRITER_LOCK
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
 from quorumseal.frozen import replace

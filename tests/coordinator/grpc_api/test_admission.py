@@ -89,7 +89,7 @@ def test_a_job_whose_version_is_too_old_is_not_admitted(
     served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     admit = served.job_admission = AsyncMock()
-    monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
+    monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
     assert error_of(ask_raw, served, "StartForJob", b"").code == "caller.version"
     admit.assert_not_called()
 

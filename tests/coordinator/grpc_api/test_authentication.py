@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from coordinator.grpc_api.authentication import Authenticator, network_of
+from coordinator.grpc_api.callers import Authenticator, network_of
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, now, token_of
 from tests.harness.keys import key, secret

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from coordinator.grpc_api.caller_limits import CallerUsage, ConcurrencySlot
+from coordinator.grpc_api.callers import CallerUsage, ConcurrencySlot
 from coordinator.process.limits import Limits
 from quorumseal.errors import QuorumsealError
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.high_water_mark import HighWaterMark
+from coordinator.log.rollback_detector import HighWaterMark
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.log.signed_note import Checkpoint
 

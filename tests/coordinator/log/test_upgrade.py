@@ -16,7 +16,7 @@ from coordinator.log.backup import restore_backup, write_backup
 from coordinator.log.head import LogHead, load_head
 from coordinator.log.upgrade import upgrade_database
 from coordinator.storage.engines import Engines
-from coordinator.storage.sessions import PROGRAM_NAME, WRITER_LOCK
+from coordinator.storage.postgresql import PROGRAM_NAME, WRITER_LOCK
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, metadata

@@ -5,9 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import running
-from coordinator.server.settings import change_setting
+from coordinator.server.settings import change_setting, port_of
 from tests.harness.operator_cli import (
     DIRECTORY,
     add_setting,

@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.high_water_mark import HighWaterMark
-from coordinator.log.rollback_detector import find_rollback
+from coordinator.log.rollback_detector import HighWaterMark, find_rollback
 from coordinator.server.coordinator import running
 from coordinator.storage.storage import Storage
 from quorumseal.errors import UserFacingError

@@ -10,9 +10,9 @@ import pytest
 
 from coordinator.operator.run_command import notify_systemd
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import Coordinator, running
 from coordinator.server.monitoring_server import fetch_health
+from coordinator.server.settings import port_of
 from quorumseal.addon_api.host import AddOnHost
 from quorumseal.errors import UserFacingError
 from tests.harness.database_org import eventually

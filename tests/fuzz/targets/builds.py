@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
-from quorumseal.artifacts.oci_manifests import is_manifest
+from quorumseal.artifacts.finder import is_manifest
 from quorumseal.record.findings import write_findings
 from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.files import read_file

@@ -25,8 +25,7 @@ from urllib.parse import unquote
 
 from google.protobuf.json_format import Parse, ParseError
 
-from coordinator.grpc_api.authentication import Authenticator
-from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.grpc_api.callers import Authenticator, ConcurrencySlot
 from coordinator.grpc_api.dispatch import CallDispatcher
 from coordinator.grpc_api.servicer import CoordinatorServicer
 from coordinator.log.log_import import import_log
@@ -196,7 +195,7 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
     )
     with (
         patch.object(ConcurrencySlot, "pause", ignore),
-        patch("coordinator.grpc_api.authentication.MAX_ERRORS_PER_SECOND", 1e9),
+        patch("coordinator.grpc_api.callers.MAX_ERRORS_PER_SECOND", 1e9),
         patch(
             "quorumseal_addons.ci.oidc_admission.fetch_keys",
             lambda _: {"first": rsa_key("first").public_key()},

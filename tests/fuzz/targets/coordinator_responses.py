@@ -30,7 +30,7 @@ from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import awaited_signers, check_valid_successor, merge_proposals
 from quorumseal.wire.grpc_client import GrpcTransport
 from quorumseal.wire.messages import write_envelope
-from quorumseal.wire.time_budget import CoordinatorTimeBudget
+from quorumseal.wire.transport import CoordinatorTimeBudget
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
