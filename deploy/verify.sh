@@ -1,17 +1,21 @@
 #!/usr/bin/env bash
-# Fetches a release's bundle and status.json, and verifies its files.  The GitHub Action and the GitLab example run it.
-# scripts/build-action puts this beside the verifiers and their SHA256SUMS; you add trust.json.
+# Downloads a release's bundle and status.json, and verifies the release's files. The GitHub Action and the GitLab
+# example both run this script. scripts/build-action puts it in one directory with the verifiers and their SHA256SUMS.
+# Add your trust.json to that directory.
 #
-#   verify.sh DIRECTORY [ANSWER]    DIRECTORY gets bundle and status.json, and the file ANSWER the verifier's JSON
+# Usage: verify.sh DIRECTORY [RESULT]
 #
-# It reads PRODUCT, VERSION, PUBLISHED, ARTIFACTS, ALLOW_BREAK_GLASS and WAIT, and ends with the verifier's exit code.
+# The bundle and status.json are saved in DIRECTORY, and the verifier's JSON output is saved in the file RESULT.
+# The script reads the environment variables PRODUCT, VERSION, PUBLISHED, ARTIFACTS, ALLOW_BREAK_GLASS, and WAIT.
+# It exits with the verifier's exit code.
 set -euo pipefail
-# Not the released commit's directory: any committer can change that one, and signers would not notice.
+# The trust file and the verifier come from this script's directory. They must not come from the released commit,
+# because any committer could replace them there without the signers noticing.
 pinned=$(dirname "$0")
 version=${VERSION#v}
 bundle=$1/$PRODUCT@$version.quorumseal.json status=$1/status.json
 
-stop() { # CODE SENTENCE
+stop() { # EXIT_CODE MESSAGE
     echo "$2" >&2
     exit "$1"
 }
@@ -22,18 +26,19 @@ fetch() { # FILE
         head -c $((64 << 20)) >"$1"
 }
 
-fetch_patiently() { # The web server may need a few seconds to serve a file that was just published.
+fetch_with_retries() { # The web server may need a few seconds to serve a file that was just published.
     for pause in 1 2 4 8 16; do
         if fetch "$1" 2>/dev/null; then return; fi
         sleep "$pause"
     done
-    fetch "$1" || stop 5 "$PUBLISHED gave no ${1##*/}.
-\`quorumseal show $PRODUCT@$version\` says which approvals are missing."
+    fetch "$1" || stop 5 "Could not download ${1##*/} from $PUBLISHED.
+To see which approvals are missing, run \`quorumseal show $PRODUCT@$version\`."
 }
 
-[[ $WAIT =~ ^[0-9]{1,5}$ ]] || stop 2 "wait is a number of minutes."
+[[ $WAIT =~ ^[0-9]{1,5}$ ]] || stop 2 "The wait setting must be a whole number of minutes."
 
-# Otherwise a publisher could serve a status from before a revocation, or from before somebody left.
+# Require a recent status file. Otherwise, the web server could replay a status file from before a revocation, or from
+# before a signer was removed.
 max_age=$(tr -d ' \t\r\n' <"$pinned/trust.json" | sed -En 's/.*"max_witnessed_age_seconds":([0-9]{1,5})[,}].*/\1/p')
 if ! grep -Eq '"status_required" *: *true' "$pinned/trust.json" || [ -z "$max_age" ] || [ "$max_age" -gt 14400 ]; then
     stop 2 'This trust.json would accept an old status file, which could hide a revocation.
@@ -43,32 +48,34 @@ fi
 program=quorumseal-verify-$(uname -sm | tr '[:upper:] ' '[:lower:]-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 [ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which scripts/build-action did not build."
 sum=$(if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi <"$pinned/$program")
-grep -qxF "${sum%% *}  $program" "$pinned/SHA256SUMS" || stop 2 "$program is not the one that SHA256SUMS names."
-[ -x "$pinned/$program" ] || chmod +x "$pinned/$program" # an upload loses the mode
+grep -qxF "${sum%% *}  $program" "$pinned/SHA256SUMS" || stop 2 "$program does not match its digest in SHA256SUMS."
+[ -x "$pinned/$program" ] || chmod +x "$pinned/$program" # Uploading a file can remove its executable bit.
 
-for ((looks = 10#$WAIT * 4; looks > 0; looks--)); do # that it is there proves nothing yet
+# Wait for the bundle to appear. Its presence proves nothing until it is verified below.
+for ((attempts = 10#$WAIT * 4; attempts > 0; attempts--)); do
     if fetch "$bundle" 2>/dev/null; then break; fi
     sleep 15
 done
-fetch_patiently "$bundle"
-fetch_patiently "$status"
+fetch_with_retries "$bundle"
+fetch_with_retries "$status"
 
-words=(--product "$PRODUCT" --version "$version" --trust "$pinned/trust.json" --bundle "$bundle" --status "$status")
-if [ "$ALLOW_BREAK_GLASS" = true ]; then words+=(--allow-break-glass); fi
-screen=$("$pinned/$program" "${words[@]}" -- "$ARTIFACTS" 2>&1) || {
+arguments=(--product "$PRODUCT" --version "$version" --trust "$pinned/trust.json" --bundle "$bundle" --status "$status")
+if [ "$ALLOW_BREAK_GLASS" = true ]; then arguments+=(--allow-break-glass); fi
+screen=$("$pinned/$program" "${arguments[@]}" -- "$ARTIFACTS" 2>&1) || {
     code=$?
     [[ $screen != *'[status.stale]' ]] || screen+="
-This job needs a status that witnesses confirmed within the last $((max_age / 60)) minutes.
-The coordinator logs a status after each release, but hourly only if a machine is a witness.
-If none is, add a machine to members under [witnesses] with \`quorumseal policy edit\`.
+This job needs a status file that witnesses confirmed within the last $((max_age / 60)) minutes.
+The coordinator logs a status after each release. It also logs one every hour, but only if a machine signer is a witness.
+If no machine signer is a witness, add one to members under [witnesses] with \`quorumseal policy edit\`.
 Keep \`quorumseal agent run\` running on enough witnesses, check that $PUBLISHED is up to date, and run this job again."
     stop "$code" "$screen"
 }
 
-# The format knows no demos, and so the verifier does not.  A verified bundle has one spelling, in which only its
-# unsigned notes could name a policy, too, and they stand before the true one.
+# Reject demo releases here, because the signed format and the Go verifier have no concept of a demo. A verified bundle
+# is canonical JSON. Only its unsigned notes could contain a second "policy" field, and they come before the real
+# field, so the last match is the real policy.
 policy=$(grep -ao '"policy":{"payload":"[^"]*' "$bundle" | tail -n 1 | cut -d '"' -f 6 | base64 -d)
-[[ $policy != *'"drill":true'* ]] || stop 3 "$PRODUCT $version is a demo, in which one person has all the keys."
+[[ $policy != *'"drill":true'* ]] || stop 3 "$PRODUCT $version is a demo release, in which one person has all the keys."
 
-if [ $# = 2 ]; then "$pinned/$program" --json "${words[@]}" -- "$ARTIFACTS" >"$2"; fi
+if [ $# = 2 ]; then "$pinned/$program" --json "${arguments[@]}" -- "$ARTIFACTS" >"$2"; fi
 echo "$screen"

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Freeze what this version writes, for all later ones to read.  Once for each version:
+"""Save the files that this version writes, as compatibility fixtures that all later versions must read.
+
+Run this script once for each version:
 
     scripts/with-postgresql .venv/bin/python -m scripts.freeze
 
-Real commands make the files.  No key is kept: each comes from its public label.
+The files are created by real commands. No private key is saved, because the tests derive each key from a
+public label.
 """
 
 import io
@@ -26,7 +29,7 @@ from tests.harness.postgresql import empty_database
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
 
 _PROJECT: Final = Path(__file__).parents[1]
-_KEPT: Final = {
+_SAVED_FILES: Final = {
     "consumer": ("consumer", "*"),
     "coordinator": (f"{OPERATOR}/quorumseal-coordinator", "*.toml coordinator.db high-water-mark"),
     "home": ("carol/.quorumseal", "agent.toml trust.json replica.sqlite* cosigned"),
@@ -36,17 +39,17 @@ _KEPT: Final = {
 def main() -> None:
     target = _PROJECT / "tests/compatibility" / VERSION
     if target.exists():
-        sys.exit(f"{VERSION} is frozen already, and what is frozen never changes.")
+        sys.exit(f"The fixtures for {VERSION} already exist, and existing fixtures must not change.")
     server = os.environ["QUORUMSEAL_TEST_POSTGRESQL"]
-    with tempfile.TemporaryDirectory() as machines, tempfile.TemporaryDirectory() as scratch:
+    with tempfile.TemporaryDirectory() as computers, tempfile.TemporaryDirectory() as scratch:
         frozen = Path(scratch)
-        with gather(Path(machines)) as team:
-            _found(team)
+        with gather(Path(computers)) as team:
+            _create_organization(team)
             _release(team)
             (frozen / "record.json").write_text(json.dumps(team.record("1.1", "carol"), indent=1) + "\n")
             team.run("carol", f"fetch --log {frozen / 'log.transfer'}")
             team.stop()
-            for name, (source, patterns) in _KEPT.items():
+            for name, (source, patterns) in _SAVED_FILES.items():
                 (frozen / name).mkdir()
                 for file in (
                     path for part in patterns.split() for path in team.directory.glob(f"{source}/{part}")
@@ -56,10 +59,10 @@ def main() -> None:
         calls = ["build", "--exclude-source-info", "-o", str(frozen / "calls.binpb")]
         subprocess.run([Path(sys.executable).with_name("buf"), *calls], cwd=_PROJECT, check=True)
         shutil.copytree(frozen, target, copy_function=shutil.copyfile)
-    print(f"Frozen in {target}")
+    print(f"Saved the fixtures in {target}")
 
 
-def _found(team: ProcessOrg) -> None:
+def _create_organization(team: ProcessOrg) -> None:
     signers = " ".join(f"--signer {name}={role}" for name, role in THREE.items())
     line = f"coordinator init acme --product widget {signers} --address {team.address} --json"
     with (
@@ -83,7 +86,7 @@ def _found(team: ProcessOrg) -> None:
 
 
 def _release(team: ProcessOrg) -> None:
-    """1.0 stands, 1.1 is revoked, and 1.2 waits for carol."""
+    """Create three releases: 1.0 is valid, 1.1 is revoked, and 1.2 is waiting for carol's approval."""
     for version in ("1.0", "1.1"):
         team.release(version)
         team.publish(f"widget@{version}")
@@ -100,7 +103,7 @@ def _dump(team: ProcessOrg, server: str) -> str:
         team.run(OPERATOR, "coordinator backup move.backup")
         team.run(OPERATOR, f"coordinator restore move.backup --database {url}")
         dump = subprocess.check_output(["pg_dump", "--inserts", "--no-owner", url], text=True)
-    # Without what only psql reads, or only some versions of the server.
+    # Remove comments, psql meta-commands, and SET statements, which some server versions do not accept.
     return re.sub(r"(?m)^(--.*|\\.*|SET .*|)\n", "", dump)
 
 

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One release with a failed test and a new install script: on a terminal, on its page and on a phone."""
+"""Take screenshots of an example release in a terminal, on the dashboard, and on a phone.
+
+The release has a failed test and a new install script. ``scripts/pictures`` runs this module.
+"""
 
 import os
 import re
@@ -19,7 +22,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 from tests.inspect.releases import junit, package
 
 ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
-_DESPITE: Final = "--accept-warnings install-script,tests-failed --yes --reason"
+_ACCEPT_WARNINGS: Final = "--accept-warnings install-script,tests-failed --yes --reason"
 _TERMINAL: Final = """<style>
 pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px; background: #15171b;
       color: #eceef2; font: 14px/1.45 "JetBrains Mono", monospace; font-variant-ligatures: none }
@@ -28,11 +31,13 @@ pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px;
 </style><pre><span class="c2">$</span> %s</pre>"""
 
 
-def found(team: ProcessOrg, pages: str, phone: PhoneBrowser) -> None:
-    """Found acme, and add carol, who has only her phone."""
+def create_organization(team: ProcessOrg, dashboard: str, phone: PhoneBrowser) -> None:
+    """Create the organization acme, and add carol as a signer who has only a phone."""
     team.found(ROLES).stop()
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\nbehind_sign_in = true\n')
+        settings.write(
+            f'[dashboard]\nlisten = "{dashboard}"\nurl = "http://{dashboard}"\nbehind_sign_in = true\n'
+        )
         settings.write(f'approval_page = "{PAGE}"\n')
     team.serve()
     phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
@@ -43,13 +48,13 @@ def found(team: ProcessOrg, pages: str, phone: PhoneBrowser) -> None:
         team.sign_proposal(name)
 
 
-def start(team: ProcessOrg, version: str, why: str, *failed: str, **scripts: str) -> str:
-    """Return the digest of rita's request."""
+def request_release(team: ProcessOrg, version: str, reason: str, *failed: str, **scripts: str) -> str:
+    """Request a release as rita, with these failed tests and npm scripts. Return the request's digest."""
     for name in ROLES:
         (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
     (team.machine("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
-    line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{why}' --yes --json"
-    return str(team.run("rita", f"{line} --no-approve").json["record"]["main"])
+    line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{reason}'"
+    return str(team.run("rita", f"{line} --yes --json --no-approve").json["record"]["main"])
 
 
 def read_screen(team: ProcessOrg, who: str, line: str) -> str:
@@ -58,34 +63,35 @@ def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
     process, written = team.spawn(who, line, stdout=theirs), b""
     os.close(theirs)
-    with os.fdopen(ours, "rb", buffering=0) as terminal, suppress(OSError):  # its end is an error
-        while some := terminal.read(4096):
-            written += some
+    # On Linux, reading a pseudo-terminal raises OSError after the other end is closed.
+    with os.fdopen(ours, "rb", buffering=0) as terminal, suppress(OSError):
+        while chunk := terminal.read(4096):
+            written += chunk
     team.finish(process, ends=None)
     text = escape(f"quorumseal {line}\n{written.decode()}".replace("\r", "").rstrip())
     return re.sub(r"\x1b\[(\d+)m(.*?)\x1b\[0m", r'<span class="c\1">\2</span>', text)
 
 
 def take_pictures(team: ProcessOrg, browser: Browser, directory: Path) -> None:
-    pages = free_address()
+    dashboard = free_address()
     phone, page = (
-        PhoneBrowser(browser, f"http://{pages}"),
+        PhoneBrowser(browser, f"http://{dashboard}"),
         browser.new_page(viewport={"width": 1100, "height": 600}),
     )
     page.set_default_timeout(90_000)
     phone.context.set_default_timeout(90_000)
-    found(team, pages, phone)
-    start(team, "2.3.1", "The first.")
+    create_organization(team, dashboard, phone)
+    request_release(team, "2.3.1", "The first release.")
     for name in ("alice", "bob", "dan"):
         team.run(name, "approve widget@2.3.1 --accept-warnings baseline-missing --reason First. --yes")
-    why, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
-    request = start(team, "2.4.0", why, failed, postinstall="node scripts/setup.js")
+    reason, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
+    request = request_release(team, "2.4.0", reason, failed, postinstall="node scripts/setup.js")
 
     page.set_content(_TERMINAL % read_screen(team, "alice", "review widget@2.4.0"))
     page.locator("pre").screenshot(path=directory / "terminal.png", omit_background=True)
-    team.run("alice", f"approve widget@2.4.0 {_DESPITE} 'It fetches our native helper.'")
-    team.run("bob", f"approve widget@2.4.0 {_DESPITE} 'The TLS test is flaky.'")
-    page.goto(f"http://{pages}/releases/widget/2.4.0")
+    team.run("alice", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'It fetches our native helper.'")
+    team.run("bob", f"approve widget@2.4.0 {_ACCEPT_WARNINGS} 'The TLS test is flaky.'")
+    page.goto(f"http://{dashboard}/releases/widget/2.4.0")
     page.screenshot(path=directory / "page.png", full_page=True)
     phone.open(f"{PAGE}/#{request.removeprefix('sha256:')}/carol")
     phone.page.screenshot(path=directory / "phone.png", full_page=True, animations="disabled")
@@ -93,7 +99,8 @@ def take_pictures(team: ProcessOrg, browser: Browser, directory: Path) -> None:
 
 def main(directory: Path) -> None:
     directory.mkdir(exist_ok=True)
-    # The approval page seems to come from the internet, and its coordinator is on this machine.
+    # The approval page appears to come from the internet, but its coordinator runs on this computer.
+    # Chromium would block those requests unless its local network access checks are disabled.
     options = ["--no-sandbox", "--disable-lcd-text", "--disable-features=LocalNetworkAccessChecks"]
     with (
         TemporaryDirectory() as scratch,

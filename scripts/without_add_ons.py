@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Take add-ons out of a copy of this tree, by directory and entry alone, and play the core's stories there."""
+"""Check that the core's scenario tests pass without the add-ons.
+
+Each add-on is removed from a copy of this tree by deleting only its directory and its registry entry.
+"""
 
 import ast
 import os
@@ -23,9 +26,9 @@ _COPIED: Final = (
     "tests/harness",
     "tests/scenarios",
 )
-_ALL_STORIES: Final = ("tests/scenarios/commands",)
-_ONE_STORY: Final = ("tests/scenarios/commands/test_releasing.py", "-k", "three_people and sqlite")
-_LOOK_AROUND: Final = """
+_ALL_SCENARIOS: Final = ("tests/scenarios/commands",)
+_ONE_SCENARIO: Final = ("tests/scenarios/commands/test_releasing.py", "-k", "three_people and sqlite")
+_SMOKE_TEST: Final = """
 import importlib.util, sys
 from quorumseal.cli.main import main
 from quorumseal.addon_registry import ADD_ONS
@@ -35,25 +38,25 @@ for name in sys.argv[1:]:
 for name in COMMANDS:
     main([*name.split(), "--help"])
 """
-"""They are gone, and each command that stays starts, or says which add-on it lacks."""
+"""Checks that the add-ons are gone, and that each command either starts or names the add-on it needs."""
 
 
 def main() -> int:
     parser = ArgumentParser(prog="scripts/without", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="ADD-ON", help="take out only these, one after the other")
-    parser.add_argument("--deep", action="store_true", help="all stories, and each add-on alone")
+    parser.add_argument("names", nargs="*", metavar="ADD-ON", help="remove only these add-ons, one at a time")
+    parser.add_argument("--deep", action="store_true", help="remove one at a time, and run all scenarios")
     arguments = parser.parse_args()
     if unknown := set(arguments.names) - set(ADD_ONS):
         parser.error(f"there is no add-on {min(unknown)}")
     alone = arguments.names or ([*ADD_ONS] if arguments.deep else [])
-    stories = _ALL_STORIES if arguments.deep else _ONE_STORY
-    rounds = [[each] for each in alone] or [[*ADD_ONS]]
-    failed = [", ".join(names) for names in rounds if not _passes_without(names, stories)]
-    print(f"FAILED without {'; '.join(failed)}" if failed else "The core's stories pass.")
+    scenarios = _ALL_SCENARIOS if arguments.deep else _ONE_SCENARIO
+    rounds = [[name] for name in alone] or [[*ADD_ONS]]
+    failed = [", ".join(names) for names in rounds if not _passes_without(names, scenarios)]
+    print(f"FAILED without {'; '.join(failed)}" if failed else "The core's scenarios pass.")
     return int(bool(failed))
 
 
-def _passes_without(names: Collection[str], stories: Collection[str]) -> bool:
+def _passes_without(names: Collection[str], scenarios: Collection[str]) -> bool:
     print(f"== without {', '.join(names)}", flush=True)
     with TemporaryDirectory() as scratch:
         copy = Path(scratch)
@@ -65,20 +68,20 @@ def _passes_without(names: Collection[str], stories: Collection[str]) -> bool:
             shutil.rmtree(copy / "quorumseal_addons" / name)
         _remove_entries(copy / "quorumseal/addon_registry.py", names)
 
-        def passes(*words: str, stdout: int | None = None) -> bool:
+        def passes(*command: str, stdout: int | None = None) -> bool:
             environment = {**os.environ, "PYTHONPATH": scratch}
             ended = subprocess.run(
-                [sys.executable, *words], cwd=copy, env=environment, stdout=stdout, check=False
+                [sys.executable, *command], cwd=copy, env=environment, stdout=stdout, check=False
             )
             return ended.returncode == 0
 
-        return passes("-c", _LOOK_AROUND, *names, stdout=subprocess.DEVNULL) and passes(
-            "-m", "pytest", f"--basetemp={copy / 'played'}", *stories
+        return passes("-c", _SMOKE_TEST, *names, stdout=subprocess.DEVNULL) and passes(
+            "-m", "pytest", f"--basetemp={copy / 'played'}", *scenarios
         )
 
 
 def _remove_entries(table: Path, names: Collection[str]) -> None:
-    """Delete their lines, as a person would."""
+    """Delete the lines of these add-ons from the ``ADD_ONS`` dictionary in the source file ``table``."""
     text = table.read_text()
     (entries,) = (
         stmt.value

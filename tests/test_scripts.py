@@ -16,17 +16,17 @@ from tests.harness.in_memory_org import InMemoryOrg
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
     "__main__": ("--smallest", "go cosign openssl", "Go"),
-    "age": ("--smallest", "", "(aim 100)"),
-    "clouds": ("--help", "", "already"),  # a whole run needs the clouds' libraries
-    "compare": ("--smallest", "gzip", "(aim 128)"),
+    "age": ("--smallest", "", "(target 100)"),
+    "clouds": ("--help", "", "already in DIR"),  # a whole run needs the clouds' libraries
+    "compare": ("--smallest", "gzip", "(target 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "failover": ("--help", "", "PgBouncer"),  # A whole run needs Patroni, and takes minutes.
-    "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no alarm"),
+    "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
     "jobs": ("--help", "", "registry."),  # a whole run needs the registry
     "older": ("--help", "", "exit"),  # a whole run needs the history
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),
-    "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # the gate runs the others
+    "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
     "upgrade": ("--help", "", "history."),  # a whole run needs an earlier commit, which a clone may lack
 }

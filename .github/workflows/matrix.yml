@@ -1,4 +1,5 @@
-# Each Python, with the oldest and the newest dependencies. Also weekly, since the newest change without us.
+# Tests each supported Python version with the oldest and the newest allowed dependencies.
+# It also runs weekly, because a new release of a dependency can break the tests without any change here.
 # This workflow has never run at GitHub; it only passes actionlint. After its first green run, delete this line.
 name: matrix
 on:

@@ -1,4 +1,5 @@
-# On macOS and Windows both verifiers answer every conformance case. Agent and coordinator need a Unix.
+# Runs the conformance cases against both verifiers on macOS and Windows, and runs a release scenario on macOS.
+# The agent and the coordinator need a Unix-like system, so they are not tested on Windows.
 # This workflow has never run at GitHub; it only passes actionlint. After its first green run, delete this line.
 name: systems
 on:

@@ -1,5 +1,5 @@
-# One coordinator; its settings, its log and what it publishes are in one volume.
-# How to begin: docs/manuals/deploying.md.
+# Runs one coordinator. A single volume stores its settings, its transparency log, and the files that it publishes.
+# For setup instructions, see docs/manuals/deploying.md.
 name: quorumseal
 services:
   coordinator:
@@ -15,7 +15,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     pids_limit: 256
     mem_limit: 1g
-    init: true # as process 1 it would not hear a signal while it starts
+    init: true # As process 1, the coordinator would ignore signals during startup.
     stop_grace_period: 60s
     restart: unless-stopped
 

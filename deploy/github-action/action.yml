@@ -1,33 +1,33 @@
-# Fails unless a quorum approved the files.  It reads nothing of the released commit, so the job needs no checkout.
-# scripts/build-action puts verify.sh and the Go verifier beside this file; you add trust.json.
+# Fails unless a quorum approved the files. It reads nothing from the released commit, so the job needs no checkout.
+# scripts/build-action puts verify.sh and the Go verifier in the same directory as this file. Add your trust.json there.
 name: Verify a quorum's approval
-description: Fail unless a quorum approved these files, and say who did
+description: Fail unless a quorum approved these files, and report who approved them
 author: Quorumseal
 branding:
   icon: check-circle
   color: green
 inputs:
   product:
-    description: The product, as the policy names it
+    description: The product's name in the policy
     required: true
   published:
-    description: The address where your coordinator publishes bundles and status.json
+    description: The URL where your coordinator publishes bundles and status.json
     required: true
   version:
-    description: The version, with or without a v before it; by default the tag
+    description: The version, with or without a leading v. The default is the tag.
     default: ${{ github.ref_name }}
   artifacts:
-    description: A directory with all files of the release, or one file
+    description: A directory that contains all files of the release, or a single file
     default: dist
   allow-break-glass:
-    description: Set it to true only where a release can be undone. It accepts a break-glass.
+    description: Set to true to accept a break-glass (emergency) release. Do so only if publishing can be undone.
     default: "false"
   wait:
     description: How many minutes to wait for the approval
     default: "0"
 outputs:
   bundle:
-    description: The verified bundle. Publish it beside the files.
+    description: The path of the verified bundle. Publish it together with the release's files.
     value: ${{ steps.verify.outputs.bundle }}
   approved-by:
     description: Who approved for each role, such as engineering=alice,bob security=carol
@@ -49,18 +49,18 @@ runs:
       run: |
         release=$RUNNER_TEMP/quorumseal-release
         mkdir -p "$release"
-        said=$(bash "$ACTION/verify.sh" "$release" "$release/answer.json" 2>&1) || {
-          code=$? said="$PRODUCT ${VERSION#v}"$'\n'$said
-          said=${said//\%/%25} # in one line, no text of others can become a command to the runner
-          said=${said//$'\r'/%0D}
-          echo "::error title=Not approved::${said//$'\n'/%0A}"
+        output=$(bash "$ACTION/verify.sh" "$release" "$release/answer.json" 2>&1) || {
+          code=$? output="$PRODUCT ${VERSION#v}"$'\n'$output
+          output=${output//\%/%25} # Encode the output as one line, so that untrusted text cannot inject a workflow command.
+          output=${output//$'\r'/%0D}
+          echo "::error title=Not approved::${output//$'\n'/%0A}"
           exit "$code"
         }
-        echo "$said"
-        # What was verified is plain: names and versions have only letters, digits and . _ + -
+        echo "$output"
+        # Verified names and versions need no escaping, because they contain only letters, digits, and . _ + -
         approved_by=$(sed 's/^{"approvals":{//; s/]}.*//; s/:\[/=/g; s/],/ /g; s/"//g' "$release/answer.json")
         how=approved
-        if grep -q '"provisional":true' "$release/answer.json"; then how="provisional: a break-glass"; fi
+        if grep -q '"provisional":true' "$release/answer.json"; then how="emergency approval (break-glass)"; fi
         rows=$(sed -E 's|([^ =]+)=([^ ]+) ?|<tr><td>\1</td><td>\2</td></tr>|g; s/,/, /g' <<<"$approved_by")
         table="<table><tr><th>role</th><th>approved by</th></tr>$rows</table>"
         echo "<h3>$PRODUCT ${VERSION#v}: $how</h3>$table" >>"$GITHUB_STEP_SUMMARY"

@@ -1,7 +1,7 @@
-# Two coordinators on one PostgreSQL.  One writes; the other stands by, and is never ready.
-# How to begin: docs/manuals/deploying.md.
+# Runs two coordinators that share one PostgreSQL database. One is active. The other is a standby, which reports that it
+# is not ready. For setup instructions, see docs/manuals/deploying.md.
 #
-# There is no PodDisruptionBudget: it would count the standby as missing, and let no node be drained.
+# There is no PodDisruptionBudget, because it would count the standby as unavailable and prevent nodes from being drained.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -9,8 +9,8 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    type: Recreate # waits for no standby, and lets no two versions use one database
-  progressDeadlineSeconds: 2147483647 # else a rollout "fails" after ten minutes, for want of a ready standby
+    type: Recreate # This does not wait for the standby, and prevents two versions from sharing the database.
+  progressDeadlineSeconds: 2147483647 # Otherwise, a rollout is marked as failed after ten minutes, because the standby is not ready.
   selector:
     matchLabels: &labels
       app.kubernetes.io/name: quorumseal
@@ -20,7 +20,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      shareProcessNamespace: true # as process 1 it would not hear a signal while it starts
+      shareProcessNamespace: true # As process 1, the coordinator would ignore signals during startup.
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -28,7 +28,7 @@ spec:
         fsGroup: 10001
         seccompProfile:
           type: RuntimeDefault
-      topologySpreadConstraints: # a node may die
+      topologySpreadConstraints: # Spread the pods across nodes, in case a node fails.
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
@@ -36,7 +36,7 @@ spec:
             matchLabels: *labels
       terminationGracePeriodSeconds: 60
       initContainers:
-        - name: directory # a secret is its group's to read, and the coordinator opens no key that is
+        - name: directory # This copies the secret, because its files are group-readable and the coordinator rejects such keys.
           image: registry.acme.example/quorumseal
           command:
             - sh
@@ -65,7 +65,7 @@ spec:
           ports:
             - name: grpc
               containerPort: 7443
-          readinessProbe: # no liveness probe: a coordinator that cannot go on ends, and is started again
+          readinessProbe: # No liveness probe is needed, because a coordinator that cannot continue exits and is restarted.
             httpGet:
               path: /ready
               port: 7445

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for coordinators that Prometheus scrapes as the job "quorumseal", standbys included.
-# critical: look now.  warning: look today.
+# Alerts for coordinators, including standbys, that Prometheus scrapes under the job name "quorumseal".
+# Investigate a critical alert immediately, and a warning on the same day.
 groups:
   - name: quorumseal
     rules:
@@ -9,64 +9,64 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No coordinator serves. Agents keep what they signed."
-          action: "`quorumseal doctor` says whether the coordinator or its database is away."
+          summary: "No coordinator is serving. Agents keep the statements that they have signed."
+          action: "Run `quorumseal doctor` to find out whether the coordinator or its database is down."
       - alert: QuorumsealStandbyMissing
         expr: up{job="quorumseal"} == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
-          action: "`journalctl -u quorumseal-coordinator` there says why."
+          summary: "{{ $labels.instance }} is not responding."
+          action: "Run `journalctl -u quorumseal-coordinator` on that server to find the cause."
       - alert: QuorumsealFault
         expr: quorumseal_fault{code!="add_on.failed"} > 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write or publish: {{ $labels.code }}."
-          action: "`quorumseal doctor` says what to do."
+          action: "Run `quorumseal doctor` for instructions."
       - alert: QuorumsealAddOnFails
         expr: quorumseal_fault{code="add_on.failed"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Notifications, signatures or uploads are not delivered. Releases go on."
-          action: "`quorumseal doctor` names the add-on. Once it is mended, what waits is delivered."
+          summary: "Notifications, signatures, or uploads are not being delivered. Releases can still be approved."
+          action: "Run `quorumseal doctor` to identify the add-on. Pending deliveries resume after you fix it."
       - alert: QuorumsealWritesWait
         expr: quorumseal_oldest_write_seconds > 5
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "People are waiting for the database."
-          action: "`quorumseal doctor`; then see how busy its disk is."
+          summary: "Writes have been waiting for the database for more than five seconds."
+          action: "Run `quorumseal doctor`, and then check the load on the database's disk."
       - alert: QuorumsealDefect
         expr: sum(increase(quorumseal_call_seconds_count{outcome="failed"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The coordinator has met a defect in its program."
-          action: "Report what `journalctl -u quorumseal-coordinator --grep unforeseen` shows."
+          summary: "The coordinator had an internal error, which indicates a bug."
+          action: "Report the output of `journalctl -u quorumseal-coordinator --grep 'internal error'`."
       - alert: QuorumsealLogShrank
         expr: min(quorumseal_log_entries) < max(max_over_time(quorumseal_log_entries[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The log is shorter than it was, or two coordinators write to two databases."
-          action: "Stop all coordinators, and restore from the members' copies, as the operator's manual says."
+          summary: "The transparency log has become shorter, or two coordinators are writing to different databases."
+          action: "Stop all coordinators, and restore the log from the members' replicas. See the operator's manual."
       - alert: QuorumsealBreakGlass
         expr: max(quorumseal_open_break_glass) > 0
         labels: {severity: critical}
         annotations:
-          summary: "A break-glass is open."
-          action: "Look at it with `quorumseal list`. `quorumseal reject` vetoes it."
+          summary: "A break-glass (emergency) request is open."
+          action: "Run `quorumseal list` to find the request. To veto it, run `quorumseal reject`."
       - alert: QuorumsealCertificateEnds
         expr: min(quorumseal_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate ends in {{ $value | humanizeDuration }}. Then no agent gets in."
-          action: "Renew it; `quorumseal doctor` then shows its end."
+          summary: "The TLS certificate expires in {{ $value | humanizeDuration }}. After that, agents cannot connect."
+          action: "Renew the certificate, and run `quorumseal doctor` to confirm the new expiry date."
       - alert: QuorumsealPolicyEnds
         expr: min(quorumseal_policy_expiry_timestamp_seconds) - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The policy ends in {{ $value | humanizeDuration }}. Then releases stop."
-          action: "A member of the root runs `quorumseal policy edit --renew`."
+          summary: "The policy expires in {{ $value | humanizeDuration }}. After that, no release can be approved."
+          action: "Ask a policy administrator to run `quorumseal policy edit --renew`."

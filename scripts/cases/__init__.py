@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The conformance cases as tables: by rule and verdict, a sentence and the scene that shows it.
+"""Generates the conformance cases from tables.
 
-No verdict comes from a verifier.  A refused scene has one fault, and the sentence becomes its folder's name.
+Each table maps a specification rule and an expected verdict to scenarios. A scenario is a ``Scene``, keyed by
+a sentence that describes it and that becomes the name of the case's directory. The expected verdicts are
+written by hand and never come from a verifier. Each scenario that must be rejected has exactly one fault.
 """

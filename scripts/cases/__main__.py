@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write all cases and logs into the folder that is named."""
+"""Write all conformance cases and witness logs into the directory given on the command line."""
 
 import json
 import re
@@ -49,14 +49,14 @@ EXIT_CODES: Final = {
 }
 
 
-def write_all(folder: Path) -> None:
+def write_all(directory: Path) -> None:
     for rule, says, code, scene in _rows(*(module_type.CASES for module_type in CASES)):
         case = _describe(rule, says, _case(code, scene))
-        _write(folder / "cases" / _name(rule, says), {**scene.files, "case.json": case})
+        _write(directory / "cases" / _name(rule, says), {**scene.files, "case.json": case})
     for rule, says, code, scene in _rows(logs.LOGS):
         entries = b"".join(entry.data + b"\n" for entry in (*scene.earlier, *scene.log.entries))
         log = _describe(rule, says, _log(code, scene))
-        _write(folder / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
+        _write(directory / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
 
 
 def _rows(*tables: Table) -> Iterator[tuple[str, str, str, Scene]]:
@@ -83,7 +83,7 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
 
 
 def _log(code: str, scene: Scene) -> dict[str, object]:
-    """A refused log has its fault in the last entry."""
+    """Return the JSON of a witness test case. If the log must be rejected, its last entry has the fault."""
     given = {"root": scene.pinned, "at": format_timestamp(scene.now)}
     if code == ACCEPTED:
         return {**given, "accepted": {"head": scene.head, "checkpoint": scene.log.checkpoint.text}}
@@ -99,11 +99,11 @@ def _name(rule: str, says: str) -> str:
     return "-".join((rule, *(word for word in words if word not in ("a", "an", "the"))))
 
 
-def _write(folder: Path, files: Mapping[str, bytes]) -> None:
-    folder.mkdir(parents=True)  # fails if two sentences give one name
+def _write(directory: Path, files: Mapping[str, bytes]) -> None:
+    directory.mkdir(parents=True)  # This fails if two descriptions produce the same directory name.
     for name, data in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(data)
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_bytes(data)
 
 
 write_all(Path(sys.argv[1]))

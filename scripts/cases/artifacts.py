@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files and artifacts (A)."""
+"""Conformance cases for matching files to approved artifacts (A)."""
 
 from collections.abc import Mapping
 from typing import Final

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Subjects (D), and the statements of a ceremony (C1)."""
+"""Conformance cases for statement subjects (D) and for the statements of a ceremony (C1)."""
 
 from datetime import timedelta
 from typing import Any, Final

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The command (section 6): its words, and how it finds status files and bundles."""
+"""Conformance cases for the verify command (section 6): its arguments, and how it finds its input files."""
 
 from typing import Final
 
@@ -38,7 +38,7 @@ REVOKED: Final = RELEASED.having({STATUS: REVOKING})
 
 
 def _among(*scenes: Scene, expected: Scene = SMALL_RELEASE) -> Scene:
-    """These bundles lie beside the file, in the order of their names."""
+    """Put the bundles of ``scenes`` in the artifact's directory, with names that sort in the given order."""
     named = {
         f"{name}.quorumseal.json": scene.files[BUNDLE] for name, scene in zip("abc", scenes, strict=False)
     }

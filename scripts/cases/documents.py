@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fields and types of documents (section 2), and how values are written (section 5)."""
+"""Conformance cases for the fields and types of documents (section 2) and for value encodings (section 5)."""
 
 from typing import Final
 

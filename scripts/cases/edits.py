@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes to the bytes of a document."""
+"""Helpers that modify the bytes of a document, to introduce a fault."""
 
 import json
 from collections.abc import Callable
@@ -17,7 +17,7 @@ def unchanged(data: bytes) -> bytes:
 
 
 def alter(path: str, change: Callable[[Any], object]) -> Edit:
-    """Change the value at a path such as ``entries.0.at``, and keep the spelling canonical."""
+    """Return an edit that changes the value at a path such as ``entries.0.at`` and writes canonical JSON."""
 
     def edit(data: bytes) -> bytes:
         holder = document = json.loads(data)
@@ -41,7 +41,7 @@ def drop(path: str) -> Edit:
 
 
 def swap(old: bytes, new: bytes) -> Edit:
-    """Replace the first of these bytes."""
+    """Return an edit that replaces the first occurrence of ``old`` with ``new``."""
     return lambda data: _changed(data, data.replace(old, new, 1))
 
 

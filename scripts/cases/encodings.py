@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""JSON and envelopes (section 5).  Most faults stand in a bundle's notes, which nobody has signed."""
+"""Conformance cases for JSON and envelopes (section 5). Most faults are in the bundle's unsigned notes."""
 
 import json
 from typing import Any, Final
@@ -9,7 +9,7 @@ from scripts.cases.organization import SMALLEST, rewritten
 from scripts.cases.scene import ACCEPTED, BUNDLE, SMALL, SMALL_RELEASE, STATUS, TRUST, Scene, Table, under
 
 MAX_MARKS: Final = 250_000
-"""Commas and opening brackets."""
+"""The maximum number of commas and opening brackets in a document."""
 
 
 def _bundle(edit: Edit) -> Scene:
@@ -29,19 +29,19 @@ def _value(value: bytes) -> Scene:
 
 
 def _nested(levels: int) -> Scene:
-    lists = levels - 2  # in the bundle and its notes
+    lists = levels - 2  # The bundle and its notes account for two levels.
     return _value(b"[" * lists + b"]" * lists)
 
 
 def _marks(count: int) -> Scene:
-    """No text in the bundle has a comma or a bracket."""
+    """Pad the bundle to ``count`` commas and opening brackets. None of its strings may contain either."""
     present = sum(map(_value(b"[0]").files[BUNDLE].count, b",[{"))
     pairs, single = divmod(count - present, 2)
     return _value(b"[0" + b",[]" * pairs + b",0" * single + b"]")
 
 
-def _beside(*others: dict[str, str]) -> Scene:
-    """These signatures stand before alice's under the policy."""
+def _with_extra_signatures(*others: dict[str, str]) -> Scene:
+    """Insert these signatures before alice's signature in the policy's envelope."""
     return _bundle(alter("policy.signatures", lambda alices: [*others, *alices]))
 
 
@@ -122,20 +122,20 @@ CASES: Final[Table] = {
             "alice"
         ),
     },
-    ("envelopes", ACCEPTED): {"There are 64 signatures": _beside(*map(_stranger, range(63)))},
+    ("envelopes", ACCEPTED): {"There are 64 signatures": _with_extra_signatures(*map(_stranger, range(63)))},
     ("envelopes", "format.malformed"): {
         "There is no signature": _bundle(put("roots.0.signatures", [])),
-        "There are 65 signatures": _beside(*map(_stranger, range(64))),
-        "Signatures are out of order": _beside(_stranger(1), _stranger(0)),
-        "A keyid stands twice": _beside(_stranger(), _stranger()),
-        "A keyid is no digest": _beside({"keyid": "", "sig": "AAAA"}),
-        "A signature has an unknown field": _beside({**_stranger(), "cert": ""}),
+        "There are 65 signatures": _with_extra_signatures(*map(_stranger, range(64))),
+        "Signatures are out of order": _with_extra_signatures(_stranger(1), _stranger(0)),
+        "A keyid stands twice": _with_extra_signatures(_stranger(), _stranger()),
+        "A keyid is no digest": _with_extra_signatures({"keyid": "", "sig": "AAAA"}),
+        "A signature has an unknown field": _with_extra_signatures({**_stranger(), "cert": ""}),
         "The payload type is another": _bundle(put("policy.payloadType", "application/json")),
         "The payload type is missing": _bundle(drop("policy.payloadType")),
-        "Base64 has no padding": _beside(_stranger(sig="AA")),
-        "Base64 has spare bits": _beside(_stranger(sig="AB==")),
-        "Base64 has the alphabet for addresses": _beside(_stranger(sig="-_-_")),
-        "Base64 has a line feed": _beside(_stranger(sig="AAAA\n")),
+        "Base64 has no padding": _with_extra_signatures(_stranger(sig="AA")),
+        "Base64 has spare bits": _with_extra_signatures(_stranger(sig="AB==")),
+        "Base64 has the alphabet for addresses": _with_extra_signatures(_stranger(sig="-_-_")),
+        "Base64 has a line feed": _with_extra_signatures(_stranger(sig="AAAA\n")),
     },
     ("envelopes", "root.quorum"): {
         "A valid signature stands under another keyid": _bundle(

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The five schemes, with odd keys and signatures.  A lax verifier would take most of the refused ones."""
+"""Conformance cases with unusual keys and signatures in the five signature schemes.
+
+A lenient verifier would accept most of the cases that must be rejected.
+"""
 
 from typing import Any, Final
 
@@ -41,7 +44,7 @@ ODD_Y: Final = P256.public.raw[-1] & 1
 
 
 def _listing(listed: Key) -> Scene:
-    """alice's approval is enough, and bob has this key."""
+    """Return a scene whose policy lists this key for bob, and in which alice's approval is sufficient."""
     bob = replace(signer("bob", "engineering"), keys=(listed,))
     signers = SMALLEST.signers_with(signer("alice/2", "engineering"), bob)
     policy = replace(SMALLEST.policy, signers=signers)
@@ -49,7 +52,7 @@ def _listing(listed: Key) -> Scene:
 
 
 def _signed(listed: Key, sign: Edit) -> Scene:
-    """bob approves, too.  One signature that is not valid refuses the whole ceremony."""
+    """Return a scene in which bob also approves. One invalid signature invalidates the whole ceremony."""
     scene = _listing(listed)
     payload = approval("bob", scene.asked, START, "engineering").payload
     made = sign(b"DSSEv1 28 application/vnd.in-toto+json %d %b" % (len(payload), payload))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Logs for a witness (W).  Its clock shows the scene's time, and only the last entry can have a fault."""
+"""Test logs for a witness (W). The witness uses the scene's time, and only the last entry can be faulty."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -16,7 +16,7 @@ from scripts.cases.organization import (
     ROLES,
     ROOT,
     YEAR,
-    founded,
+    initial_policy,
 )
 from scripts.cases.scene import (
     ACCEPTED,
@@ -51,7 +51,7 @@ def _first(governance: PolicyFixture, *inherited: Outcome) -> Scene:
 
 
 def _beginning(kind: str, **changes: Any) -> Scene:
-    """The first entry has these fields."""
+    """Return a scene whose first log entry has this kind and these changed fields."""
     written = BEGUN.log.fork()
     written.entries = [replace(BEGUN.write(kind).log.entries[-1], **changes)]
     return replace(BEGUN, log=written)
@@ -71,7 +71,7 @@ REVOKED: Final = PREPARED.release().release(action="revoke")
 HELD: Final = PREPARED.release(action="hold")
 HANDED_OVER: Final = BEGUN.change("dan erin", root=NEWCOMERS, root_by=GOVERNORS)
 RENEWED: Final = BEGUN.change()
-WITH_PHONE: Final = under(founded(signer("bob/phone", "engineering"), rules=(BREAK_GLASS,)))
+WITH_PHONE: Final = under(initial_policy(signer("bob/phone", "engineering"), rules=(BREAK_GLASS,)))
 EVERYTHING: Final = REVOKED.release(action="break-glass").wait(DAY).release(action="hold", version="0.9")
 NEW_CAROL: Final = FIRST.signers_with(signer("carol/2", "security"))
 
@@ -206,7 +206,7 @@ LOGS: Final[Table] = {
             BEGUN, [STRANGE], history=(FIRST.policy.digest, ELSEWHERE)
         ),
         "A witness begins with a log that inherits": _first(
-            founded(history=(ELSEWHERE,), seen=RELEASED.head), *RELEASED.outcomes
+            initial_policy(history=(ELSEWHERE,), seen=RELEASED.head), *RELEASED.outcomes
         ),
     },
     ("W5", "root.not_pinned"): {
@@ -230,7 +230,7 @@ LOGS: Final[Table] = {
             RELEASED.change(revoked_keys=revoked_keys("mallory", RELEASED.head))
         ),
         "A new witness is given less than was seen": _first(
-            founded(seen=REVOKED.head), *REVOKED.outcomes[:1]
+            initial_policy(seen=REVOKED.head), *REVOKED.outcomes[:1]
         ),
     },
 }

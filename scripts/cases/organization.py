@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The organisation of the cases.  It is as small as can be, since every bundle holds all of it."""
+"""The organization that the cases use. It is minimal, because every bundle contains its root and policy."""
 
 from typing import Any, Final
 
@@ -33,8 +33,8 @@ HOLD: Final = rule("hold", PAIR, ASKERS)
 
 
 def root_of(*signers: Signer | str, threshold: int = 2) -> Root:
-    """A label stands for a person with that key, in the role ``root``."""
-    listed = tuple(signer(each, "root") if isinstance(each, str) else each for each in signers)
+    """Build a root of trust. A string is the key label of a person with the role ``root``."""
+    listed = tuple(signer(member, "root") if isinstance(member, str) else member for member in signers)
     return Root(organisation="acme", quorum=(need("root", threshold),), signers=listed)
 
 
@@ -59,31 +59,31 @@ POLICY: Final = Policy(
 FIRST: Final = PolicyFixture.found(ROOT, POLICY, GOVERNORS)
 
 
-def founded(*signers: Signer, root: Root = ROOT, by: str = GOVERNORS, **changes: Any) -> PolicyFixture:
-    """Return another first policy; these signers are added, or replace those of their names."""
+def initial_policy(*signers: Signer, root: Root = ROOT, by: str = GOVERNORS, **changes: Any) -> PolicyFixture:
+    """Return a variant of the initial policy. Each given signer is added, or replaces a namesake."""
     return PolicyFixture.found(
         root, replace(POLICY, **{"signers": FIRST.signers_with(*signers), **changes}), by
     )
 
 
-SMALLEST: Final = founded(
+SMALLEST: Final = initial_policy(
     root=root_of("alice", threshold=1),
     by="alice",
     signers=(signer("alice", "engineering"), signer("rita", "managers")),
     rules=(rule("release", (need("engineering"),), "managers"),),
     log=log("alice"),
 )
-"""For cases in which the quorum is beside the point: alice governs, approves and witnesses."""
+"""A policy for cases that do not test the quorum: alice alone administers, approves, and witnesses."""
 
 
 def signed(payload: bytes, labels: str) -> Envelope:
-    return join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
+    return join_envelopes(sign_payload(payload, secret(label)) for label in labels.split())
 
 
 def rewritten(
     *, root: Edit = unchanged, policy: Edit = unchanged, of: PolicyFixture = FIRST
 ) -> PolicyFixture:
-    """Return a first policy whose payloads were changed before the governors signed them."""
+    """Return an initial policy whose payloads were edited before the policy administrators signed them."""
     by = GOVERNORS if of.root == FIRST.root else "alice"
     root_payload = root(of.signed.roots[0].payload)
     root_digest = digest_of(root_payload)

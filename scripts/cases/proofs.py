@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Proofs (L), and how a checkpoint is written."""
+"""Conformance cases for log proofs (L) and for the checkpoint format."""
 
 import hashlib
 from typing import Final
@@ -8,7 +8,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.encodings import encode_base64
 from scripts.cases.edits import Edit, alter, drop, flip_last_bit, put, unchanged
-from scripts.cases.organization import POLICY, founded
+from scripts.cases.organization import POLICY, initial_policy
 from scripts.cases.scene import ACCEPTED, APPROVED, BUNDLE, RELEASED, WEEK, Scene, Table, under
 from scripts.cases.signatures import ED25519, NEUTRAL, schnorr
 from tests.harness.documents import DAY, START, log, witness_name
@@ -19,7 +19,7 @@ TEXT: Final = RELEASED.log.checkpoint.text
 ROOT_HASH: Final = TEXT.splitlines()[2]
 SECONDS: Final = int(START.timestamp())
 YEAR_10000: Final = 253_402_300_800
-TWO_OF_THREE: Final = under(founded(log=log("alice bob carol", 2))).ask().approve("alice carol")
+TWO_OF_THREE: Final = under(initial_policy(log=log("alice bob carol", 2))).ask().approve("alice carol")
 
 
 def _line(name: str, kind: bytes, public: bytes, signature: bytes) -> str:
@@ -48,7 +48,7 @@ def _lines(*lines: str) -> Scene:
 
 
 def _text(text: str) -> Scene:
-    """The log and a witness have signed this text."""
+    """Return a scene in which the log and a witness have signed ``text`` as the checkpoint."""
     return _note(f"{text}\n{_signature(text)}{_cosignature(text)}")
 
 
@@ -61,17 +61,20 @@ def _strangers(count: int) -> Scene:
 
 
 def _log_key(listed: Key) -> Scene:
-    return under(founded(log=replace(POLICY.log, key=listed))).release()
+    return under(initial_policy(log=replace(POLICY.log, key=listed))).release()
 
 
 def _witness_key(listed: Key, cosigning: str) -> Scene:
     alice, carol = POLICY.log.witnesses
     changed = replace(POLICY.log, witnesses=(replace(alice, key=listed), carol))
-    return under(founded(log=changed)).ask().approve("alice carol").commit(cosigning)
+    return under(initial_policy(log=changed)).ask().approve("alice carol").commit(cosigning)
 
 
 def _cosigned_by_weak_key(witnesses: str) -> Scene:
-    """alice's key is the neutral point, under which anybody can sign; these witnesses cosign, too."""
+    """Add a cosignature under the identity point as alice's key, for which anyone can forge a signature.
+
+    The given ``witnesses`` also cosign.
+    """
     weak = replace(key("alice/witness"), public=encode_base64(ED25519.public.spki[:-32] + NEUTRAL))
     scene, name = _witness_key(weak, witnesses), witness_name("alice")
     made = schnorr(NEUTRAL, 0)(f"cosignature/v1\ntime {SECONDS}\n{scene.log.checkpoint.text}".encode())
@@ -141,7 +144,7 @@ CASES: Final[Table] = {
             _signature(), _signature(by="alice/witness", name=witness_name("alice"))
         ),
         "The only cosigner has a key of small order": _cosigned_by_weak_key(""),
-        "The policy lists no witness": under(founded(log=log(""))).release(),
+        "The policy lists no witness": under(initial_policy(log=log(""))).release(),
         "The only cosigner's key has an unknown scheme": _witness_key(UNUSABLE, "alice"),
     },
     ("L", "request.expired"): {

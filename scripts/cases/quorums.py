@@ -1,23 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may ask, and who counts (C2 to C7)."""
+"""Conformance cases for who may request a release and whose approvals count (C2 to C7)."""
 
 from typing import Any, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Signer
-from scripts.cases.organization import BREAK_GLASS, ELSEWHERE, PAIR, RELEASE, founded
+from scripts.cases.organization import BREAK_GLASS, ELSEWHERE, PAIR, RELEASE, initial_policy
 from scripts.cases.scene import ACCEPTED, APPROVED, ASKED, BEGUN, Scene, Table, under
 from tests.harness.documents import names, need, signer
 
 
 def _team(*signers: Signer, **release: Any) -> Scene:
-    return under(founded(*signers, rules=(replace(RELEASE, **release),)))
+    return under(initial_policy(*signers, rules=(replace(RELEASE, **release),)))
 
 
 def _emergency(*signers: Signer) -> Scene:
     return (
-        under(founded(*signers, rules=(BREAK_GLASS,)))
+        under(initial_policy(*signers, rules=(BREAK_GLASS,)))
         .option("--allow-break-glass")
         .ask("alice", "break-glass")
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Roots and policies (P)."""
+"""Conformance cases for roots of trust and policies (P)."""
 
 from datetime import timedelta
 from typing import Any, Final
@@ -20,7 +20,7 @@ from scripts.cases.organization import (
     RELEASE,
     REVOKE,
     ROOT,
-    founded,
+    initial_policy,
     rewritten,
     root_of,
     with_roots,
@@ -33,7 +33,7 @@ HANDED_OVER: Final = FIRST.next("dan erin", root=NEWCOMERS, root_by=GOVERNORS)
 RENEWED: Final = FIRST.next(GOVERNORS, root=ROOT)
 RENEWED_TWICE: Final = RENEWED.next(GOVERNORS, root=ROOT)
 ROOT_1, ROOT_2, ROOT_3 = RENEWED_TWICE.signed.roots
-FOREIGN: Final = founded(root=NEWCOMERS, by="dan erin")
+FOREIGN: Final = initial_policy(root=NEWCOMERS, by="dan erin")
 TWO_ROLES: Final = replace(
     root_of(signer("alice", "owner root"), "bob", "carol"), quorum=(need("root"), need("owner"))
 )
@@ -53,18 +53,18 @@ def _pinned_last(governance: PolicyFixture) -> Scene:
 
 
 def _governed(root: Root, by: str = GOVERNORS) -> Scene:
-    return _release(founded(root=root, by=by))
+    return _release(initial_policy(root=root, by=by))
 
 
 def _succeeded(root: Root, by: str) -> Scene:
-    return _release(founded(root=root).next("dan erin", root=NEWCOMERS, root_by=by))
+    return _release(initial_policy(root=root).next("dan erin", root=NEWCOMERS, root_by=by))
 
 
 def _listing(**changes: Any) -> Scene:
-    return _release(founded(**changes))
+    return _release(initial_policy(**changes))
 
 
-def _beside(other: Rule, **changes: Any) -> Scene:
+def _with_extra_rule(other: Rule, **changes: Any) -> Scene:
     return _listing(rules=(RELEASE, replace(other, **changes)))
 
 
@@ -151,14 +151,14 @@ CASES: Final[Table] = {
     },
     ("P3", ACCEPTED): {
         "Two rules of one action are for different products": _listing(
-            rules=tuple(replace(RELEASE, products=names(each)) for each in ("gadget", "widget"))
+            rules=tuple(replace(RELEASE, products=names(product)) for product in ("gadget", "widget"))
         ),
         "A revoked key is listed nowhere": _listing(revoked_keys=revoked_keys("mallory")),
         "A release key is listed once": _release_key("release-key"),
     },
     ("P3", "policy.invalid"): {
         "A root before the pinned one lists a name twice": _pinned_last(
-            founded(root=root_of("alice", "bob", "alice/2")).next(GOVERNORS, root=ROOT)
+            initial_policy(root=root_of("alice", "bob", "alice/2")).next(GOVERNORS, root=ROOT)
         ),
         "A root lists a name twice": _governed(root_of("alice", "bob", "alice/2")),
         "A root lists a key for two people": _governed(
@@ -166,17 +166,19 @@ CASES: Final[Table] = {
         ),
         "A root's quorum has a role twice": _governed(replace(ROOT, quorum=(need("root"), need("root")))),
         "A policy lists a name twice": _listing(signers=(*POLICY.signers, signer("bob/2", "engineering"))),
-        "A signer has one key twice": _release(founded(signer("bob bob", "engineering"))),
-        "A policy lists a key for two people": _release(founded(replace(signer("bob", ""), name="erin"))),
-        "One key is listed under two schemes": _release(founded(AS_TWO_SCHEMES)),
-        "A signer has the log's key": _release(founded(signer("erin log", ""))),
-        "A signer has a witness's key": _release(founded(signer("erin carol/witness", ""))),
+        "A signer has one key twice": _release(initial_policy(signer("bob bob", "engineering"))),
+        "A policy lists a key for two people": _release(
+            initial_policy(replace(signer("bob", ""), name="erin"))
+        ),
+        "One key is listed under two schemes": _release(initial_policy(AS_TWO_SCHEMES)),
+        "A signer has the log's key": _release(initial_policy(signer("erin log", ""))),
+        "A signer has a witness's key": _release(initial_policy(signer("erin carol/witness", ""))),
         "A witness has the log's key": _witnesses(replace(CAROL, key=key("log"))),
         "Two witnesses have one key": _witnesses(replace(CAROL, key=ALICE.key)),
         "Two witnesses have one name": _witnesses(replace(CAROL, name=ALICE.name)),
         "A release key is a signer's key": _release_key("bob"),
-        "A rule's quorum has a role twice": _beside(REVOKE, quorum=ONE_SEAT * 2),
-        "Two rules are for one action and product": _beside(RELEASE, products=names("gadget")),
+        "A rule's quorum has a role twice": _with_extra_rule(REVOKE, quorum=ONE_SEAT * 2),
+        "Two rules are for one action and product": _with_extra_rule(RELEASE, products=names("gadget")),
         "A revoked key is still a signer's": _listing(revoked_keys=revoked_keys("rita")),
         "A revoked key is still a witness's": _listing(revoked_keys=revoked_keys("carol/witness")),
         "A revoked key is still the log's": _listing(revoked_keys=revoked_keys("log")),
@@ -186,20 +188,26 @@ CASES: Final[Table] = {
         ),
     },
     ("P4", ACCEPTED): {
-        "A hold lasts one second": _beside(HOLD, lasts=SECOND),
-        "A break-glass lasts 14 days": _beside(BREAK_GLASS, lasts=14 * DAY),
-        "A hold has two seats in one role": _beside(HOLD, quorum=(need("engineering", 2),)),
-        "A release needs one seat": under(founded(rules=(rule("release", ONE_SEAT, ASKERS),))).release("bob"),
+        "A hold lasts one second": _with_extra_rule(HOLD, lasts=SECOND),
+        "A break-glass lasts 14 days": _with_extra_rule(BREAK_GLASS, lasts=14 * DAY),
+        "A hold has two seats in one role": _with_extra_rule(HOLD, quorum=(need("engineering", 2),)),
+        "A release needs one seat": under(initial_policy(rules=(rule("release", ONE_SEAT, ASKERS),))).release(
+            "bob"
+        ),
     },
     ("P4", "policy.invalid"): {
-        "A hold has no end": _beside(HOLD, lasts=None),
-        "A break-glass has no end": _beside(BREAK_GLASS, lasts=None),
-        "A revocation has an end": _beside(REVOKE, lasts=DAY),
+        "A hold has no end": _with_extra_rule(HOLD, lasts=None),
+        "A break-glass has no end": _with_extra_rule(BREAK_GLASS, lasts=None),
+        "A revocation has an end": _with_extra_rule(REVOKE, lasts=DAY),
         "A release has an end": _listing(rules=(replace(RELEASE, lasts=DAY),)),
-        "A hold lasts no time": _beside(HOLD, lasts=timedelta(0)),
-        "A break-glass lasts a second more than 14 days": _beside(BREAK_GLASS, lasts=14 * DAY + SECOND),
-        "A hold has one seat": _beside(HOLD, quorum=ONE_SEAT, requester_counts=False),
-        "A break-glass has one seat": _beside(BREAK_GLASS, quorum=ONE_SEAT, requester_counts=False),
-        "A requester could fill the only seat": _beside(REVOKE, quorum=ONE_SEAT, requester_counts=True),
+        "A hold lasts no time": _with_extra_rule(HOLD, lasts=timedelta(0)),
+        "A break-glass lasts a second more than 14 days": _with_extra_rule(
+            BREAK_GLASS, lasts=14 * DAY + SECOND
+        ),
+        "A hold has one seat": _with_extra_rule(HOLD, quorum=ONE_SEAT, requester_counts=False),
+        "A break-glass has one seat": _with_extra_rule(BREAK_GLASS, quorum=ONE_SEAT, requester_counts=False),
+        "A requester could fill the only seat": _with_extra_rule(
+            REVOKE, quorum=ONE_SEAT, requester_counts=True
+        ),
     },
 }

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What happened in a log, and what a consumer then has.  Each step returns a new scene.
+"""A builder for scenarios, each of which is a log's history and the files that a consumer receives.
 
-Nobody here judges anything: the log takes every entry, and witnesses cosign whatever they are shown.
+Nothing is validated here. The log accepts every entry and the witnesses cosign every checkpoint, so that a
+scenario can describe an attack.
 """
 
 import json
@@ -26,7 +27,7 @@ from scripts.cases.organization import (
     REVOKE,
     ROLES,
     SMALLEST,
-    founded,
+    initial_policy,
     signed,
 )
 from tests.harness.documents import (
@@ -49,19 +50,22 @@ SKEW, WEEK, TICK, SECOND = 5 * MINUTE, 7 * DAY, timedelta(milliseconds=1), timed
 
 
 class Scene(Frozen, eq=False):
-    """The time moves only by ``wait``, so a boundary can be read from the steps."""
+    """An immutable scenario. Each step returns a new scene.
+
+    Time advances only through ``wait``, so the steps show exactly how close a case is to a time limit.
+    """
 
     log: UncheckedLog
     pinned: str
     asked: Request
-    """The last request, which the next steps are about."""
+    """The most recent request, to which the following steps apply."""
     released: Request
     """The request in the consumer's bundle."""
     files: Mapping[str, bytes]
     words: tuple[str, ...] = (ARTIFACT, "--trust", TRUST, "--bundle", BUNDLE)
     now: datetime = START
     time: str = ""
-    """For ``--at``, where its spelling matters."""
+    """The exact text of the ``--at`` option, for cases that test its format."""
     outcomes: tuple[Outcome, ...] = ()
     earlier: tuple[Entry, ...] = ()
     """The entries of earlier logs."""
@@ -93,16 +97,16 @@ class Scene(Frozen, eq=False):
         return self.write("statement", body=statement.to_json())
 
     def write(self, kind: str, **changes: Any) -> Self:
-        """Write an entry; a statement, commit or abort continues the last request's ceremony."""
+        """Append a log entry. A statement, commit, or abort belongs to the most recent request's ceremony."""
         ceremony = self.asked.digest if kind in ("statement", "commit", "abort") else None
         log = self.log.fork()
         entry = log.append(replace(self.log.fork().write(kind, self.now, ceremony), **changes))
-        if ceremony:  # whichever the entry names
+        if ceremony:  # This applies even if the entry itself names a different request.
             log.ceremonies[ceremony] = (*self.log.ceremonies.get(ceremony, ()), entry)
         return replace(self, log=log)
 
     def commit(self, witnesses: str = "alice", **changes: Any) -> Self:
-        """The consumer gets the bundle, unless it revokes or holds."""
+        """Commit the request. The consumer receives its bundle, unless it is a revocation or a hold."""
         scene, asked = self.write("commit", **changes), self.asked
         revocation = Revocation(
             product=asked.product,
@@ -116,7 +120,7 @@ class Scene(Frozen, eq=False):
         return scene if revokes else scene.cosign(witnesses)
 
     def cosign(self, witnesses: str) -> Self:
-        """The consumer gets the bundle of the last request, with these cosignatures, too."""
+        """Add cosignatures from these witnesses, and give the consumer the most recent request's bundle."""
         log = self.log.fork()
         log.cosign(witnesses, self.now)
         return replace(self, log=log, released=self.asked).having({BUNDLE: log.bundle(self.asked)})
@@ -139,22 +143,22 @@ class Scene(Frozen, eq=False):
         return replace(self, log=log, outcomes=tuple(inherited), earlier=(*self.earlier, *self.log.entries))
 
     def change(self, by: str = GOVERNORS, **changes: Any) -> Self:
-        """Adopt the next policy, which has seen all outcomes."""
+        """Adopt the next version of the policy, which records all outcomes so far."""
         return self.adopt(self.log.governance.next(by, **{"seen": self.head, **changes}))
 
     def listing(self, *outcomes: Outcome) -> Self:
-        """From here on, the coordinator claims these."""
+        """Make the coordinator report these outcomes from now on."""
         return replace(self, outcomes=outcomes)
 
     def status(self, witnesses: str = "alice", **changes: Any) -> Self:
-        """The consumer gets a status file of now, and names it."""
+        """Give the consumer a current status file, which the consumer passes to the verifier."""
         scene = self.write(changes.pop("kind", "status"), **{"body": {"head": self.head}, **changes})
         scene.log.cosign(witnesses, self.now)
         data = scene.log.status_file(scene.log.entries[-1], self.outcomes, self.now)
         return scene.having_status(data)
 
     def sign_status(self, edit: Edit, by: str = "log") -> Self:
-        """Change what the status says, and sign it again."""
+        """Edit the status file's payload, and sign it again with the key ``by``."""
 
         def sign(envelope: Mapping[str, str]) -> object:
             return signed(edit(decode_base64(envelope["payload"])), by).to_json()
@@ -162,7 +166,7 @@ class Scene(Frozen, eq=False):
         return self.edit(STATUS, alter("status", sign))
 
     def with_recent(self, other: "Scene") -> Self:
-        """Put the last ceremony of another scene into the status."""
+        """Add the last ceremony of ``other`` to the status file's recent ceremonies."""
         entries = [entry.to_json() for entry in other.log.ceremonies[other.asked.digest]]
         return self.sign_status(alter("predicate.recent", lambda known: [*known, {"entries": entries}]))
 
@@ -193,11 +197,11 @@ class Scene(Frozen, eq=False):
 
 
 Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
-"""By rule and verdict, then by sentence.  A verdict is an error's code, ``ACCEPTED`` or ``USAGE``."""
+"""Scenes by rule and verdict, then by description. A verdict is an error code, ``ACCEPTED``, or ``USAGE``."""
 
 
 def under(governance: PolicyFixture) -> Scene:
-    """Begin a log.  The consumer has the file of widget 1.0, and pins the oldest root."""
+    """Start a log under this policy. The consumer has the file of widget 1.0, and pins the oldest root."""
     pinned = digest_of(governance.signed.roots[0].payload)
     usual = request("rita", governance.policy, START)
     files = {ARTIFACT: GOOD, TRUST: write_file(governance.trust(root=pinned))}
@@ -208,7 +212,7 @@ BEGUN: Final = under(FIRST)
 ASKED: Final = BEGUN.ask()
 APPROVED: Final = ASKED.approve("alice carol")
 RELEASED: Final = APPROVED.commit()
-PREPARED: Final = under(founded(rules=(RELEASE, REVOKE, BREAK_GLASS, HOLD)))
-"""With a rule for every action."""
+PREPARED: Final = under(initial_policy(rules=(RELEASE, REVOKE, BREAK_GLASS, HOLD)))
+"""A scene whose policy has a rule for every action."""
 SMALL: Final = under(SMALLEST)
 SMALL_RELEASE: Final = SMALL.release("alice")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Signers that follow section 5 in all but one point.  Each turns a message into a signature."""
+"""Signing functions that each deviate from section 5 of the specification in one way."""
 
 from base64 import urlsafe_b64encode
 from hashlib import sha256, sha512
@@ -37,14 +37,15 @@ def schnorr(
 ) -> Edit:
     """Sign with R = [nonce]B + plus, and add ``s`` to S.
 
-    Without a nonce, take one for which 8 divides k: then the equation holds under a key of any order.
+    If no nonce is given, choose one for which 8 divides k, so that the verification equation is satisfied
+    even if the key has a small-order component.
     """
 
     def sign(message: bytes) -> bytes:
         def k(r: int) -> int:
             return int.from_bytes(sha512(point(r, plus) + public + message).digest(), "little") % L
 
-        r = next(each for each in count(1) if k(each) % 8 == 0) if nonce is None else nonce
+        r = next(trial for trial in count(1) if k(trial) % 8 == 0) if nonce is None else nonce
         return point(r, plus) + ((r + k(r) * scalar) % L + s).to_bytes(32, "little")
 
     return sign
@@ -59,7 +60,7 @@ def ecdsa(*, high: bool = False, r: Edit = unchanged, s: Edit = unchanged) -> Ed
     def sign(message: bytes) -> bytes:
         first, second = decode_dss_signature(P256.sign(message))
         second = max(second, N - second) if high else min(second, N - second)
-        both = b"".join(bytes([2, len(each)]) + each for each in (r(integer(first)), s(integer(second))))
+        both = b"".join(bytes([2, len(part)]) + part for part in (r(integer(first)), s(integer(second))))
         return bytes([0x30, len(both)]) + both
 
     return sign
@@ -103,12 +104,12 @@ def passkey(
 
 
 def passkey_of_size(size: int) -> Edit:
-    """The lengths of r and s vary, so try counters until the signature has exactly this size."""
+    """Return a passkey signer that tries counter values until its signature has exactly ``size`` bytes."""
 
     def sign(message: bytes) -> bytes:
         padding = bytes(size - len(passkey()(message)))
-        tries = (passkey(flags=0x85, extensions=padding, counter=each)(message) for each in count())
-        return next(each for each in tries if len(each) == size)
+        tries = (passkey(flags=0x85, extensions=padding, counter=counter)(message) for counter in count())
+        return next(signature for signature in tries if len(signature) == size)
 
     return sign
 

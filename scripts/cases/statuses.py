@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Status files (S), and which policy is the newest (V1)."""
+"""Conformance cases for status files (S) and for selecting the newest policy (V1)."""
 
 from datetime import timedelta
 from typing import Final
@@ -17,7 +17,7 @@ from scripts.cases.organization import (
     RELEASE,
     ROOT,
     YEAR,
-    founded,
+    initial_policy,
 )
 from scripts.cases.scene import (
     ACCEPTED,
@@ -44,7 +44,7 @@ def _required(scene: Scene) -> Scene:
 
 
 def _signed_after(scene: Scene, time: timedelta) -> Scene:
-    """The log's key signs the same status again, with this date."""
+    """Sign the same status again with the log key, with a signing time that is later by ``time``."""
     return scene.sign_status(put("predicate.signed_at", format_timestamp(START + time)))
 
 
@@ -66,11 +66,11 @@ RIVAL: Final = RELEASED.change(expires=START + 2 * YEAR)
 HANDED_OVER: Final = RELEASED.change("dan erin", root=NEWCOMERS, root_by=GOVERNORS)
 UNDER_SECOND: Final = BEGUN.change().release()
 ABANDONED: Final = BEGUN.change(expires=START + 2 * YEAR).release()
-FOREIGN: Final = under(founded(root=NEWCOMERS, by="dan erin")).status()
+FOREIGN: Final = under(initial_policy(root=NEWCOMERS, by="dan erin")).status()
 RETIRED_ROOT_GOES_ON: Final = under(FIRST.next(GOVERNORS, history=HANDED_OVER.log.governance.policy.lineage))
 WITHOUT_IT: Final = BEGUN.wait(HOUR).status()
 WITH_PHONE: Final = under(
-    founded(signer("carol/phone", "security"), signer("dan", "security"), rules=(RELEASE, HOLD))
+    initial_policy(signer("carol/phone", "security"), signer("dan", "security"), rules=(RELEASE, HOLD))
 )
 NO_SIGNATURE: Final = encode_base64(bytes(64))
 
@@ -255,7 +255,9 @@ CASES: Final[Table] = {
         "Too few signed a policy after the status": BEGUN.status().change("alice").release()
     },
     ("V1", "policy.invalid"): {
-        "The status vouches for an invalid policy": under(founded(rules=(RELEASE, replace(HOLD, lasts=None))))
+        "The status vouches for an invalid policy": under(
+            initial_policy(rules=(RELEASE, replace(HOLD, lasts=None)))
+        )
         .release()
         .change(rules=(RELEASE,))
         .status()

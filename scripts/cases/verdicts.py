@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The verifier's rules V2 to V7."""
+"""Conformance cases for the verifier's rules V2 to V7."""
 
 from datetime import timedelta
 from typing import Any, Final
@@ -15,7 +15,7 @@ from scripts.cases.organization import (
     PAIR,
     RELEASE,
     YEAR,
-    founded,
+    initial_policy,
 )
 from scripts.cases.scene import (
     ACCEPTED,
@@ -40,7 +40,7 @@ LICENCE: Final = subject("LICENSE", b"terms\n")
 
 
 def _after_theft(scene: Scene, label: str, good_until: str = FIRST_HEAD) -> Scene:
-    """A root and a policy drop a key and revoke it, and the consumer has their status."""
+    """Remove and revoke a stolen key in a new root and policy, and give the consumer the new status file."""
     governance = scene.log.governance
     return scene.change(
         "dan erin",
@@ -86,7 +86,7 @@ BOTH_LISTED: Final = RELEASED.change().change().listing(*RELEASED.outcomes * 2)
 RESCHEMED: Final = replace(signer("carol", "security"), keys=(replace(key("carol"), scheme="another"),))
 THIRD_SEAT: Final = replace(BREAK_GLASS, quorum=(need("engineering", 2), need("security")))
 WITH_PHONE: Final = under(
-    founded(
+    initial_policy(
         signer("bob/phone", "engineering"),
         signer("carol/phone", "security"),
         rules=(replace(RELEASE, quorum=PAIR),),

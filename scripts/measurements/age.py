@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Print what a long log and many agents cost, each figure with its aim."""
+"""Measure the cost of a long log and of many connected agents, and print each result with its target."""
 
 import argparse
 import asyncio
@@ -22,7 +22,7 @@ from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.invitations import SERVER_NAME
 from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from scripts.measurements.costs import Cost, beside, measure
+from scripts.measurements.costs import Cost, format_result, measure
 from scripts.measurements.long_log import LongLog
 from tests.harness.process_org import gather
 
@@ -30,7 +30,7 @@ _FEW_RELEASES: Final = 100
 _AGENTS: Final = 1000
 _MAX_WAITING_SECONDS: Final = 300
 _HANDSHAKES_AT_ONCE: Final = 32
-_BEYOND_ANY_END: Final = 1 << 40
+_INDEX_PAST_END: Final = 1 << 40
 _OWN_CONNECTION: Final = (
     ("grpc.ssl_target_name_override", SERVER_NAME),
     ("grpc.use_local_subchannel_pool", 1),
@@ -40,15 +40,15 @@ _OWN_CONNECTION: Final = (
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure age", description=__doc__)
-    parser.add_argument("--deep", action="store_true", help="10,000 releases, not 1,000, and more turns")
-    parser.add_argument("--smallest", action="store_true", help="only show that it runs")
-    parser.add_argument("--keep", type=Path, metavar="DIR", help="build the logs here, and use them again")
+    parser.add_argument("--deep", action="store_true", help="use 10,000 releases, not 1,000, and more rounds")
+    parser.add_argument("--smallest", action="store_true", help="use tiny inputs, to check that this runs")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the logs here for later runs")
     arguments = parser.parse_args()
-    sizes, turns, agents = (_FEW_RELEASES, 1000), 3, _AGENTS
+    sizes, rounds, agents = (_FEW_RELEASES, 1000), 3, _AGENTS
     if arguments.smallest:
-        sizes, turns, agents = (1, 2), 1, 2
+        sizes, rounds, agents = (1, 2), 1, 2
     elif arguments.deep:
-        sizes, turns = (_FEW_RELEASES, 10_000), 9
+        sizes, rounds = (_FEW_RELEASES, 10_000), 9
     with ExitStack() as stack:
         directory = (arguments.keep or Path(stack.enter_context(TemporaryDirectory()))).absolute()
         logs = []
@@ -56,11 +56,11 @@ def main() -> None:
             (directory / str(releases)).mkdir(parents=True, exist_ok=True)
             logs.append(LongLog(stack.enter_context(gather(directory / str(releases))), releases))
         young, old = logs
-        young.team.forks = False  # a fork shares its memory
+        young.team.forks = False  # A forked process shares memory, which would distort the result.
         coordinator, _ = young.team.serve(), old.team.serve()
-        print("Processor time and peak memory.  A figure beyond its aim has a !", flush=True)
+        print("CPU time and peak memory. A result that misses its target is marked with '!'.", flush=True)
         _first_reading(old)
-        _daily_commands(young, old, turns)
+        _daily_commands(young, old, rounds)
         old.team.stop()
         asyncio.run(_connected_agents(young, coordinator.pid, agents))
         young.team.stop()
@@ -74,22 +74,24 @@ def _cost(log: LongLog, *words: str) -> Cost:
 def _first_reading(log: LongLog) -> None:
     for file in log.home("carol").glob("replica.sqlite*"):
         file.unlink()
-    cost = _cost(log, "agent", "run", "--once")  # it fails unless it has read all
+    cost = _cost(log, "agent", "run", "--once")  # This command fails unless it reads the whole log.
     print(f"\nA new agent reads {log.releases:,} releases: seconds and MiB")
-    print(f"  {'agent':8}{beside(cost.seconds, 60, 1)}{beside(cost.mib, 200, 0)}", flush=True)
+    print(f"  {'agent':8}{format_result(cost.seconds, 60, 1)}{format_result(cost.mib, 200, 0)}", flush=True)
 
 
-def _daily_commands(young: LongLog, old: LongLog, turns: int) -> None:
-    print(f"\nWith {old.releases:,} releases over the same with {young.releases:,}, medians of {turns}")
-    _cost(young, "list")  # catches up
+def _daily_commands(young: LongLog, old: LongLog, rounds: int) -> None:
+    print(f"\nCPU time with {old.releases:,} releases relative to {young.releases:,} (medians of {rounds})")
+    _cost(young, "list")  # This brings the replica up to date before the measurement.
     costs: dict[str, dict[LongLog, list[Cost]]] = {name: {old: [], young: []} for name in ("list", "approve")}
-    for log in (young, old) * turns:
-        release = log.ask()
+    for log in (young, old) * rounds:
+        release = log.request_next()
         costs["approve"][log].append(_cost(log, "approve", release, "--yes"))
         costs["list"][log].append(_cost(log, "list"))
     for name, by_log in costs.items():
         late, early = _median(by_log[old]), _median(by_log[young])
-        print(f"  {name:8}{beside(late.seconds / early.seconds, 1.2)}  ({late} over {early})", flush=True)
+        print(
+            f"  {name:8}{format_result(late.seconds / early.seconds, 1.2)}  ({late} over {early})", flush=True
+        )
 
 
 def _median(costs: Sequence[Cost]) -> Cost:
@@ -97,27 +99,32 @@ def _median(costs: Sequence[Cost]) -> Cost:
 
 
 async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
-    """Each has its own connection and call, but all have bob's key: so they share one caller's turns."""
+    """Measure the coordinator's memory per waiting agent.
+
+    Each simulated agent has its own connection and RPC. All use bob's key, so they share one caller's limits.
+    """
     raise_open_files()
     credentials, origin = grpc.ssl_channel_credentials(log.certificate), log.policy.log.origin
     connecting, woken = asyncio.Semaphore(_HANDSHAKES_AT_ONCE), set[int]()
 
     async def read(channel: grpc.aio.Channel, start: int, wait: float) -> wire.ReadLogResponse:
         token = AuthToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
-        asked = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait).SerializeToString()
+        sent_request = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait).SerializeToString()
         call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/ReadLog")
-        return wire.ReadLogResponse.FromString(await call(asked, metadata=((AUTH_HEADER, str(token)),)))
+        return wire.ReadLogResponse.FromString(
+            await call(sent_request, metadata=((AUTH_HEADER, str(token)),))
+        )
 
     async def listen(number: int) -> None:
         async with grpc.aio.secure_channel(log.team.address, credentials, _OWN_CONNECTION) as channel:
             async with connecting:
-                page = await read(channel, _BEYOND_ANY_END, 0)
+                page = await read(channel, _INDEX_PAST_END, 0)
             while True:
                 page = await read(channel, page.start + len(page.entries), MAX_WAIT_SECONDS)
                 if page.entries:
                     woken.add(number)
 
-    release = log.ask()
+    release = log.request_next()
     before = _resident_kib(coordinator)
     async with asyncio.timeout(_MAX_WAITING_SECONDS), asyncio.TaskGroup() as group:
         agents = [group.create_task(listen(number)) for number in range(count)]
@@ -128,11 +135,13 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
         for agent in agents:
             agent.cancel()
     print(f"\nThe coordinator's resident KiB for each of {count:,} waiting agents, after a release")
-    print(f"  {'':8}{beside((after - before) / count, 100, 0)}  ({before >> 10} MiB, then {after >> 10})")
+    print(
+        f"  {'':8}{format_result((after - before) / count, 100, 0)}  ({before >> 10} MiB, then {after >> 10})"
+    )
 
 
-async def _wait_until(holds: Callable[[], bool]) -> None:
-    while not await asyncio.to_thread(holds):  # noqa: ASYNC110 - another process sets no event
+async def _wait_until(condition: Callable[[], bool]) -> None:
+    while not await asyncio.to_thread(condition):  # noqa: ASYNC110 - Another process cannot set an event.
         await asyncio.sleep(0.2)
 
 

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sign through the real libraries of AWS, Google and Azure, against doubles on loopback.
+"""Sign through the real AWS, Google Cloud, and Azure client libraries, against fake services on loopback.
 
-The doubles are ours, and check no login: this shows that an address reaches its library, that the signature
-is read rightly, and what each failure says.  It does not show that a cloud accepts the call.
+The fake services do not check credentials. This run shows that each key URL reaches the right library, that
+the signature is parsed correctly, and how each failure is reported. It does not show that a real cloud
+service accepts the request.
 """
 
 import json
@@ -38,14 +39,14 @@ ADDRESSES: Final = (
 )
 CASES: Final = {"right": "signs", "other": "does not match", "none": "denied permission"}
 _GOOGLE: Final = "cloudkms.googleapis.com"
-_SECRET: Final = "secret-that-the-service-repeats"  # noqa: S105 - of a double
+_SECRET: Final = "secret-that-the-service-repeats"  # noqa: S105 - This is a fake credential.
 _CHALLENGE: Final = (
     'Bearer authorization="https://login.acme.example/acme", resource="https://vault.azure.net"'
 )
 
 
 class Clouds(ThreadingHTTPServer):
-    """A proxy behind which all three seem to be."""
+    """An HTTPS proxy that impersonates the key management services of all three clouds."""
 
     def __init__(self, directory: Path) -> None:
         super().__init__(("127.0.0.1", 0), Call)
@@ -68,12 +69,13 @@ class Clouds(ThreadingHTTPServer):
     def _sign_as_google(self, request: bytes, context: grpc.ServicerContext) -> bytes:
         if self.case == "none":
             context.abort(grpc.StatusCode.PERMISSION_DENIED, _SECRET)
-        signature = self.sign(request[-32:])  # the digest is the last field, the signature the first
+        # The digest is the request's last protobuf field, and the signature is the response's first field.
+        signature = self.sign(request[-32:])
         return bytes([0x0A, len(signature)]) + signature
 
 
 class Call(BaseHTTPRequestHandler):
-    """AWS and Azure speak JSON."""
+    """Answers the JSON APIs of AWS and Azure, and forwards Google's connections to the fake gRPC server."""
 
     server: Clouds
     protocol_version = "HTTP/1.1"
@@ -94,11 +96,11 @@ class Call(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if self.path.startswith("/identity"):
             self._answer(200, {"access_token": _SECRET, "expires_on": str(1 << 32), "token_type": "Bearer"})
-        else:  # a machine may sign, and not read the key
+        else:  # Simulate an account that may sign but may not read the key.
             self._answer(403 if "Authorization" in self.headers else 401, {})
 
     def do_POST(self) -> None:
-        asked = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
+        sent_request = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
         is_aws = "X-Amz-Target" in self.headers
         if "Authorization" not in self.headers:
             self._answer(401, {})
@@ -108,10 +110,12 @@ class Call(BaseHTTPRequestHandler):
             self._answer(403, {"error": {"code": "Forbidden", "message": _SECRET}})
         elif is_aws:
             self._answer(
-                200, {"Signature": b64encode(self.server.sign(b64decode(asked["Message"]))).decode()}
+                200, {"Signature": b64encode(self.server.sign(b64decode(sent_request["Message"]))).decode()}
             )
         else:
-            r, s = utils.decode_dss_signature(self.server.sign(urlsafe_b64decode(asked["value"] + "=")))
+            r, s = utils.decode_dss_signature(
+                self.server.sign(urlsafe_b64decode(sent_request["value"] + "="))
+            )
             self._answer(200, {"value": urlsafe_b64encode(r.to_bytes(32) + s.to_bytes(32)).decode()})
 
     def log_message(self, *_: Any) -> None:
@@ -127,7 +131,7 @@ class Call(BaseHTTPRequestHandler):
 
 
 def log_in(directory: Path, proxy: str, libraries: Path) -> None:
-    """Leave no real login in reach."""
+    """Replace the whole environment with fake credentials, so that the libraries do not find real ones."""
     key = rsa.generate_private_key(65537, 2048).private_bytes(
         Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()
     )
@@ -160,7 +164,7 @@ def try_key(source: str) -> str:
 
 def main(directory: Path) -> int:
     parser = ArgumentParser(description=__doc__)
-    parser.add_argument("--libraries", type=Path, metavar="DIR", help="where they are installed already")
+    parser.add_argument("--libraries", type=Path, metavar="DIR", help="use the libraries already in DIR")
     if (libraries := parser.parse_args().libraries) is None:
         install = ["pip", "install", "--quiet", "--target", str(libraries := directory / "libraries")]
         subprocess.run(
@@ -176,12 +180,12 @@ def main(directory: Path) -> int:
         results = []
         for address in ADDRESSES:
             for clouds.case, expected in CASES.items():
-                said = try_key(f"{address}#{directory}/key.pem")
-                results.append(expected in said and _SECRET not in said)
-                print("as expected:" if results[-1] else "WRONG:", said, flush=True)
+                message = try_key(f"{address}#{directory}/key.pem")
+                results.append(expected in message and _SECRET not in message)
+                print("as expected:" if results[-1] else "WRONG:", message, flush=True)
         clouds.google.stop(None).wait()
         clouds.shutdown()
-    print(f"{sum(results)} of {len(results)} answers of doubles are read as expected")
+    print(f"{sum(results)} of {len(results)} responses from the fake services were handled as expected")
     return 0 if all(results) else 1
 
 

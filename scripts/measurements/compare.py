@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measure `quorumseal compare` of two archives of 50 MB beside `gzip -t` of both, in turns.
+"""Benchmark `quorumseal compare` on two 50 MB archives against `gzip -t` on the same archives.
 
-Processor time is that of the command with all its children.  Memory is given twice: the peak of the largest
-process, as the kernel counts it; and the largest sum of the resident sizes of those alive together, in
-which a shared page counts in each.  That is sampled from /proc in a run of its own, and may miss a moment.
-One file in a hundred differs.
+One file in a hundred differs between the archives. CPU time includes all child processes. Memory is reported
+in two ways: the peak of the largest process, as counted by the kernel, and the peak sum of the resident sizes
+of all processes, which counts a shared page once per process. The sum is sampled from /proc in a separate
+run, so it can miss a brief peak.
 """
 
 import gzip
@@ -22,7 +22,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from scripts.measurements.costs import beside, measure
+from scripts.measurements.costs import format_result, measure
 from tests.inspect.archives import entry
 
 _COMPARE: Final = (str(Path(sys.executable).with_name("quorumseal")), "compare", "old.tgz", "new.tgz")
@@ -35,29 +35,30 @@ Files = Iterator[tuple[str, bytes]]
 
 
 def _words() -> Files:
-    """What 0.1.0 was measured with.  It has no ability, so the search for one never ends early."""
+    """Generate text without any suspicious call, so that the capability scan can never stop early."""
     random = Random(0)
     words = [f"{word}{number}" for number in range(2000) for word in ("get", "name", "value", "index")]
     texts = ["\n".join(" ".join(random.choices(words, k=8)) for _ in range(200)) for _ in range(100)]
-    return (("words.js", text.encode()) for text in cycle(texts))  # gzip forgets a text before it returns
+    # A text repeats only after it has left gzip's window, so repetition does not improve compression.
+    return (("words.js", text.encode()) for text in cycle(texts))
 
 
 def _python() -> Files:
-    """Real code: this Python's library, as often as it takes."""
+    """Repeat the files of Python's standard library, as a sample of real code."""
     library = Path(sysconfig.get_path("stdlib"))
     paths = [path for path in library.rglob("*.py") if "site-packages" not in path.relative_to(library).parts]
     return ((path.name, path.read_bytes()) for path in cycle(sorted(paths)))
 
 
 def _binary() -> Files:
-    """Files of 200 kB that pack to a half, as programs do."""
+    """Generate 200 kB files that compress to about half their size, as executables do."""
     random = Random(0)
     few_are_common = bytes(int(256 * (byte / 256) ** 12) for byte in range(256))
     return (("part.bin", random.randbytes(200_000).translate(few_are_common)) for _ in count())
 
 
 def _write_pair(directory: Path, files: Files, packed_bytes: int) -> str:
-    """Write both archives, and say what is in one."""
+    """Write the old and the new archive, and return a description of their size."""
     with gzip.open(directory / "old.tgz", "wb", 6) as old, gzip.open(directory / "new.tgz", "wb", 6) as new:
         for number, (name, data) in enumerate(files):
             path = f"package/lib/{number}/{name}"
@@ -71,7 +72,7 @@ def _write_pair(directory: Path, files: Files, packed_bytes: int) -> str:
 
 
 def _measure_together(words: Sequence[str], directory: Path) -> float:
-    """Return the most MiB that a command and its children held at once."""
+    """Return the peak total resident memory of a command and its children, in MiB."""
     most = 0
     with (
         (directory / "answer").open("w") as answer,
@@ -81,12 +82,12 @@ def _measure_together(words: Sequence[str], directory: Path) -> float:
             most = max(most, _family_kib(str(run.pid)))
             time.sleep(_SAMPLE_SECONDS)
     if not _READ_WHOLE.search((directory / "answer").read_text()):
-        raise RuntimeError("the archives were not read to their ends, so the cost means nothing")
+        raise RuntimeError("compare did not read the archives completely, so the measurement is invalid")
     return most / 1024
 
 
 def _family_kib(pid: str) -> int:
-    with suppress(OSError, IndexError):  # it has just ended
+    with suppress(OSError, IndexError):  # The process may have just exited.
         own = Path(f"/proc/{pid}/status").read_text().partition("\nVmRSS:")[2].split()[0]
         return int(own) + sum(map(_family_kib, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
     return 0
@@ -94,10 +95,10 @@ def _family_kib(pid: str) -> int:
 
 def main() -> None:
     parser = ArgumentParser(prog="scripts/measure compare", description=__doc__)
-    parser.add_argument("--deep", action="store_true", help="take five turns")
-    parser.add_argument("--smallest", action="store_true", help="only show that it runs")
-    given = parser.parse_args()
-    packed_bytes, turns = 100_000 if given.smallest else 50_000_000, 5 if given.deep else 1
+    parser.add_argument("--deep", action="store_true", help="run five rounds instead of one")
+    parser.add_argument("--smallest", action="store_true", help="use tiny inputs, to check that this runs")
+    arguments = parser.parse_args()
+    packed_bytes, rounds = 100_000 if arguments.smallest else 50_000_000, 5 if arguments.deep else 1
     kinds: dict[str, Callable[[], Files]] = {"words": _words, "Python": _python, "binary": _binary}
     commands = {"compare": _COMPARE, "--diff": (*_COMPARE, "--diff")}
     for kind, files in kinds.items():
@@ -105,12 +106,12 @@ def main() -> None:
             directory = Path(name)
             contents = _write_pair(directory, files(), packed_bytes)
             costs = measure(
-                {"gzip": ("gzip", "-t", "old.tgz", "new.tgz"), **commands}, directory, turns, _ANSWERED
+                {"gzip": ("gzip", "-t", "old.tgz", "new.tgz"), **commands}, directory, rounds, _ANSWERED
             )
             print(f"{kind}: {contents}; gzip -t takes {costs['gzip'].seconds:.2f} s")
             for title, words in commands.items():
-                times = beside(costs[title].seconds / costs["gzip"].seconds, 2)
-                together = beside(_measure_together(words, directory), 128, 0)
+                times = format_result(costs[title].seconds / costs["gzip"].seconds, 2)
+                together = format_result(_measure_together(words, directory), 128, 0)
                 memory = f"MiB: largest {costs[title].mib:3.0f}, together {together}"
                 print(f"  {title:8}{times} times that; {memory}", flush=True)
 

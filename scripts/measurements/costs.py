@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What commands cost.  They run in turns, so that a busy machine slows all alike."""
+"""Measure the CPU time and memory of commands. The commands alternate, so system load affects all equally."""
 
 import subprocess
 import sys
@@ -8,7 +8,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final, NamedTuple
 
-# A process inherits the peak memory of its parent, so the parent is as small as can be: some 8 MiB.
+# A process inherits its parent's peak memory, so each command is started by a minimal parent of about 8 MiB.
 _PARENT: Final = """
 import os, sys
 silent = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_WRONLY, 0) for stream in (1, 2)]
@@ -19,7 +19,7 @@ _PEAK_UNITS_PER_MIB: Final = 1 << 20 if sys.platform == "darwin" else 1 << 10
 
 
 class Cost(NamedTuple):
-    """Processor time and peak memory."""
+    """The CPU time and peak memory of a command."""
 
     seconds: float
     mib: float
@@ -29,26 +29,28 @@ class Cost(NamedTuple):
 
 
 def measure(
-    commands: Mapping[str, Sequence[str]], directory: Path, turns: int, exits: Set[int] = frozenset({0})
+    commands: Mapping[str, Sequence[str]], directory: Path, rounds: int, exits: Set[int] = frozenset({0})
 ) -> dict[str, Cost]:
-    """Return the medians of each command."""
-    rounds = [{name: _run(words, directory, exits) for name, words in commands.items()} for _ in range(turns)]
+    """Run each command ``rounds`` times, and return its median cost. Its exit code must be in ``exits``."""
+    runs = [
+        {name: _run(command, directory, exits) for name, command in commands.items()} for _ in range(rounds)
+    ]
     return {
-        name: Cost(median(each[name].seconds for each in rounds), median(each[name].mib for each in rounds))
+        name: Cost(median(costs[name].seconds for costs in runs), median(costs[name].mib for costs in runs))
         for name in commands
     }
 
 
-def _run(words: Sequence[str], directory: Path, exits: Set[int]) -> Cost:
+def _run(command: Sequence[str], directory: Path, exits: Set[int]) -> Cost:
     answer = subprocess.check_output(
-        [sys.executable, "-I", "-S", "-c", _PARENT, *words], cwd=directory, text=True
+        [sys.executable, "-I", "-S", "-c", _PARENT, *command], cwd=directory, text=True
     )
     code, seconds, peak = answer.split()
     if int(code) not in exits:
-        raise RuntimeError(f"{' '.join(words)} ended with {code}, so its cost means nothing")
+        raise RuntimeError(f"{' '.join(command)} exited with code {code}, so the measurement is invalid")
     return Cost(float(seconds), int(peak) / _PEAK_UNITS_PER_MIB)
 
 
-def beside(figure: float, aim: float, decimals: int = 2) -> str:
-    """Return a figure with its aim, and a ! if it is beyond."""
-    return f"{figure:6,.{decimals}f}{'!' if figure > aim else ' '}(aim {aim:,})"
+def format_result(figure: float, target: float, decimals: int = 2) -> str:
+    """Format a result with its target, and mark it with "!" if it exceeds the target."""
+    return f"{figure:6,.{decimals}f}{'!' if figure > target else ' '}(target {target:,})"

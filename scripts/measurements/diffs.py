@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hold ``compare --diff`` against ``diff -r`` of what npm, pip and dpkg-deb unpack from real packages.
+"""Check ``compare --diff`` against ``diff -r`` on real packages, as unpacked by npm, pip, and dpkg-deb.
 
-A pair agrees if both name the same files as new, changed and removed, and if our lines make each new file
-from the old one, byte for byte.  What we list as not looked into is counted apart: its name is checked,
-and the lines that we do show.  A pair that disagrees, or that a registry no longer has, fails the run.
+A pair of versions agrees if both tools report the same new, changed, and removed files, and if applying our
+diff to each old file reproduces the new file exactly. Files that we report as not inspected are counted
+separately, and only their names and the lines that we show are checked. The run fails if a pair disagrees or
+is no longer in its registry.
 """
 
 import json
@@ -21,9 +22,9 @@ from typing import TypedDict
 
 from scripts.measurements.pairs import PAIRS, Pair, fetch_package, install
 
-_DATA_OF_WHEEL = re.compile(r"^[^/]+\.data/data/")  # pip puts it into its target
+_DATA_OF_WHEEL = re.compile(r"^[^/]+\.data/data/")  # pip removes this prefix when it installs a wheel.
 _WRITTEN_BY_PIP = re.compile(r"[^/]+\.dist-info/(RECORD|direct_url\.json)")
-"""These are pip's notes of the installation, not the package's bytes."""
+"""pip writes these files during installation, so they do not reflect the package's contents."""
 
 
 class ShownLine(TypedDict):
@@ -36,7 +37,7 @@ class ShownLine(TypedDict):
 
 
 class ShownFile(TypedDict):
-    """A file there."""
+    """A file in the JSON of ``compare --diff``."""
 
     name: str
     change: str
@@ -48,16 +49,18 @@ class ShownFile(TypedDict):
 
 def main() -> int:
     parser = ArgumentParser(description=__doc__)
-    parser.add_argument("--deep", action="store_true", help="thirty pairs, not one of each kind")
-    parser.add_argument("--only", metavar="NAME", help="the pair of this package alone")
-    parser.add_argument("--downloads", type=Path, metavar="DIRECTORY", help="keep the packages there")
-    given = parser.parse_args()
-    chosen = [pair for pair in PAIRS if pair.name == given.only] if given.only else PAIRS
-    chosen = chosen[: None if given.deep else 4]
+    parser.add_argument("--deep", action="store_true", help="check thirty pairs instead of one of each kind")
+    parser.add_argument("--only", metavar="NAME", help="check only this package")
+    parser.add_argument("--downloads", type=Path, metavar="DIRECTORY", help="keep the downloads here")
+    arguments = parser.parse_args()
+    chosen = [pair for pair in PAIRS if pair.name == arguments.only] if arguments.only else PAIRS
+    chosen = chosen[: None if arguments.deep else 4]
     agreeing, files = 0, Counter[str]()
     for pair in chosen:
         with TemporaryDirectory() as directory:
-            counted, faults = _judge(pair, Path(directory), (given.downloads or Path(directory)).resolve())
+            counted, faults = _evaluate(
+                pair, Path(directory), (arguments.downloads or Path(directory)).resolve()
+            )
         agreeing, files = agreeing + (not faults), files + counted
         print(f"{pair.kind:6}{pair.name:21}{'DISAGREES' if faults else 'agrees':10}{_count(counted)}")
         print("".join(f"      {fault}\n" for fault in faults), end="", flush=True)
@@ -69,12 +72,12 @@ def _count(files: Counter[str]) -> str:
     return ", ".join(f"{count} {what}" for what, count in files.most_common())
 
 
-def _judge(pair: Pair, directory: Path, downloads: Path) -> tuple[Counter[str], list[str]]:
-    """Return how many files were checked in which way, and each disagreement."""
+def _evaluate(pair: Pair, directory: Path, downloads: Path) -> tuple[Counter[str], list[str]]:
+    """Check one pair. Return the number of files in each category, and a list of disagreements."""
     packages = []
     for side, version in pair.versions.items():
-        kept = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
-        if (package := fetch_package(pair.kind, pair.name, version, kept)) is None:
+        download_dir = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
+        if (package := fetch_package(pair.kind, pair.name, version, download_dir)) is None:
             return Counter(), [f"{version} could not be fetched"]
         install(pair, package, directory / side)
         packages.append(package)
@@ -89,20 +92,21 @@ def _judge(pair: Pair, directory: Path, downloads: Path) -> tuple[Counter[str], 
         elif shown["change"] == "removed":
             counted["removed"] += 1
         elif shown["unread"] and not shown["hunks"]:
-            counted[f"not looked into ({shown['unread'].partition(',')[0]})"] += 1
-        elif not _leads_to(_read(directory / "old" / name), shown, _read(directory / "new" / name)):
-            faults.append(f"{name!a}: our lines do not make the new file")
+            counted[f"not inspected ({shown['unread'].partition(',')[0]})"] += 1
+        elif not _reproduces(_read(directory / "old" / name), shown, _read(directory / "new" / name)):
+            faults.append(f"{name!a}: our diff does not reproduce the new file")
         else:
             way = "shown whole" if shown["is_whole"] else "exact"
-            counted["not looked into (long lines)" if shown["unread"] else way] += 1
+            counted["not inspected (long lines)" if shown["unread"] else way] += 1
     return counted, faults
 
 
 def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
-    words = [str(Path(sys.executable).with_name("quorumseal")), "compare", *map(str, packages)]
-    ended = subprocess.run([*words, "--diff", "--json"], stdout=subprocess.PIPE, check=False)  # 3: an alarm
+    command = [str(Path(sys.executable).with_name("quorumseal")), "compare", *map(str, packages)]
+    # The exit code is ignored, because compare exits with 3 if it has a critical finding.
+    ended = subprocess.run([*command, "--diff", "--json"], stdout=subprocess.PIPE, check=False)
     files: list[ShownFile] = json.loads(ended.stdout)["diff"]["files"]
-    # diff compares neither modes nor directories.
+    # Skip changes that affect only modes or directories, because diff does not report them.
     return {
         _DATA_OF_WHEEL.sub("", file["name"]): file
         for file in files
@@ -111,10 +115,10 @@ def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
 
 
 def _run_diff(directory: Path) -> Iterator[tuple[str, str]]:
-    """Yield the name of each file that differs, and how."""
-    words = ["diff", "-r", "--brief", "--no-dereference", "old", "new"]
+    """Yield the name of each file that differs, with "new", "removed", or "changed"."""
+    command = ["diff", "-r", "--brief", "--no-dereference", "old", "new"]
     plain = {**os.environ, "LC_ALL": "C"}
-    ended = subprocess.run(words, cwd=directory, env=plain, stdout=subprocess.PIPE, check=False)
+    ended = subprocess.run(command, cwd=directory, env=plain, stdout=subprocess.PIPE, check=False)
     for line in os.fsdecode(ended.stdout).splitlines():
         if only := re.fullmatch(r"Only in ((old|new).*?): (.*)", line):
             top = directory / only[1] / only[3]
@@ -124,7 +128,7 @@ def _run_diff(directory: Path) -> Iterator[tuple[str, str]]:
         elif both := re.match(r"(?:Files?|Symbolic links) old/(.*) (?:and|is a .* while file) new/\1 ", line):
             yield both[1], "changed"
         else:
-            raise SystemExit(f"diff said what this program does not understand: {line}")
+            raise SystemExit(f"Cannot parse this output of diff: {line}")
 
 
 def _read(path: Path) -> list[str]:
@@ -136,8 +140,8 @@ def _read(path: Path) -> list[str]:
         return file.readlines()
 
 
-def _leads_to(old: list[str], shown: ShownFile, new: list[str]) -> bool:
-    """Whether each line stands where we say, and all that we pass over is the same in both files."""
+def _reproduces(old: list[str], shown: ShownFile, new: list[str]) -> bool:
+    """Return whether applying the shown hunks to ``old``, at their line numbers, produces ``new``."""
     rest, made = deque([] if shown["is_whole"] else old), list[str]()
     for line in chain.from_iterable(shown["hunks"]):
         while rest and len(made) < line["number"] - 1:
@@ -146,7 +150,7 @@ def _leads_to(old: list[str], shown: ShownFile, new: list[str]) -> bool:
             return False
         if line["sign"] != "+":
             text = rest.popleft() if rest else ""
-        elif line["too_long"] and shown["unread"]:  # we own up to leaving it out
+        elif line["too_long"] and shown["unread"]:  # The diff reports that it omitted this line.
             text = "".join(new[len(made) : len(made) + 1])
         else:
             text = line["text"]

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fail over a real Patroni cluster beneath two coordinators under load.  Run it as scripts/failover.
+"""Fail over a real Patroni cluster while two coordinators are under load. Run this through scripts/failover.
 
-The coordinators reach PostgreSQL through PgBouncer (transaction pooling, round robin) and HAProxy.  Four of
-the five witnesses stay offline.  Planned switchovers alternate with crashes of the primary.
+The coordinators reach PostgreSQL through PgBouncer (transaction pooling, round robin) and HAProxy. Four of
+the five witnesses stay offline. Planned switchovers alternate with crashes of the primary.
 
-It fails if service does not resume, an acknowledged statement is lost or doubled, a signed checkpoint is not
-part of the final log, a coordinator exits, or both serve at once.  It prints the time from each promotion to
-the next acknowledged write, but does not fail for being slow.
+The run fails if service does not resume, an acknowledged statement is lost or duplicated, a signed checkpoint
+is not part of the final log, a coordinator exits, or both coordinators serve at once. It prints the time from
+each promotion to the next acknowledged write, but a slow result does not fail the run.
 """
 
 import os
@@ -68,7 +68,7 @@ class Deployment:
         self._address = ",".join(addresses.values())
         signers = " ".join(f"--signer {name}={role}" for name, role in _PEOPLE.items())
         places = f"--address {self._address} --listen {team.address} --database {database}"
-        founded = team.run(OPERATOR, f"coordinator init acme --product widget {signers} {places} --json")
+        created = team.run(OPERATOR, f"coordinator init acme --product widget {signers} {places} --json")
         shutil.copytree(team.machine(OPERATOR) / _DIRECTORY, team.machine(_STANDBY) / _DIRECTORY)
         for machine, address in addresses.items():
             directory = DataDirectory(path=team.machine(machine) / _DIRECTORY)
@@ -78,7 +78,7 @@ class Deployment:
         self.coordinators = {machine: team.serve(machine) for machine in addresses}
         joining = [
             team.spawn(name, f"join {invitation} --new-key --no-passphrase --no-at-login --yes")
-            for name, invitation in founded.json["invitations"].items()
+            for name, invitation in created.json["invitations"].items()
         ]
         for process in joining:
             team.finish(process)
@@ -91,7 +91,7 @@ class Deployment:
         return self.team.machine(name) / ".quorumseal"
 
     def connect(self) -> GrpcTransport:
-        """Connect as the online witness, so that no call speaks for a witness that should be offline."""
+        """Connect as the online witness, so that no RPC makes an offline witness appear to be online."""
         home = self.home(_ONLINE_WITNESS)
         certificate, key = (home / "coordinator.pem").read_bytes(), open_unencrypted_key(home / "agent.key")
         return connect(self._address, certificate, "acme", key)
@@ -153,20 +153,20 @@ class Load:
 
     def _sign_release(self, version: str) -> Iterator[Envelope]:
         notes, artifacts = RequestNotes(deadline=now() + DAY).to_json(), (subject(content=version.encode()),)
-        asked = request(
+        sent_request = request(
             "alice", self._deployment.policy, now(), version=version, artifacts=artifacts, notes=notes
         )
-        yield sign_payload(write_payload(asked), self._keys["alice"])
+        yield sign_payload(write_payload(sent_request), self._keys["alice"])
         for name, role in THREE.items():
             approval = Approval(
                 signer=name,
                 signed_at=now(),
-                request=asked.digest,
+                request=sent_request.digest,
                 roles=names(role),
                 checks=frozenset(),
                 notes=DecisionNotes().to_json(),
             )
-            yield sign_payload(write_payload(approval, asked.approval_subjects), self._keys[name])
+            yield sign_payload(write_payload(approval, sent_request.approval_subjects), self._keys[name])
 
     def _collect_checkpoints(self) -> None:
         log, size = self._deployment.policy.log, 0
@@ -180,7 +180,7 @@ class Load:
 
     def _watch_readiness(self) -> None:
         while not self._stopping.wait(_PAUSE_SECONDS):
-            # Asking the first one again rules out a takeover between the two questions.
+            # Checking the first coordinator again rules out a takeover between the first two checks.
             self.both_served |= all(map(self._deployment.serves, (OPERATOR, _STANDBY, OPERATOR)))
 
 
@@ -242,7 +242,7 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
         log = [entry for page in agent.replica.pages() for entry in page.entries]
     with Agent(AgentHome(deployment.home(_ONLINE_WITNESS))) as witness:
         witness.sync()
-        expect("the online witness has seen no fork", not witness.replica.split_view_proofs())
+        expect("the online witness has seen no split view", not witness.replica.split_view_proofs())
     expect(
         f"each of {len(load.acknowledged):,} acknowledged statements is in the log exactly once",
         bool(load.acknowledged) and not count_lost_or_doubled(load.acknowledged, log),
@@ -284,7 +284,7 @@ def _measure(directory: Path, rounds: int, *, with_pooler: bool) -> list[float]:
 
 def main() -> None:
     parser = ArgumentParser(description=__doc__, formatter_class=RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=5, help="how many switchovers, and as many crashes")
+    parser.add_argument("--rounds", type=int, default=5, help="the number of switchovers, and of crashes")
     parser.add_argument("--no-pooler", action="store_true", help="connect without PgBouncer")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # This also stops the servers.

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Count the alarms that ``compare`` raises for consecutive, honest releases of well-known packages.
+"""Count the critical findings that ``compare`` reports for consecutive, benign releases of popular packages.
 
-An alarm is the most severe kind of finding, and approvers stop taking it seriously if honest releases cause
-it.  The run fails if any pair has an alarm, or if a registry no longer has one of the versions.
+Approvers stop taking critical findings seriously if benign releases cause them. The run fails if any pair has
+a critical finding, or if a registry no longer has one of the versions.
 """
 
 import json
@@ -28,14 +28,15 @@ def main() -> int:
         with TemporaryDirectory() as directory:
             alarms, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
         without_alarm += not alarms
-        print(f"{pair.kind:6}{pair.name:46}{len(alarms)} alarms; warnings: {', '.join(warnings) or 'none'}")
+        summary = f"{len(alarms)} critical; warnings: {', '.join(warnings) or 'none'}"
+        print(f"{pair.kind:6}{pair.name:46}{summary}")
         print("".join(f"      {alarm}\n" for alarm in alarms), end="", flush=True)
-    print(f"{without_alarm} of {len(pairs)} pairs have no alarm")
+    print(f"{without_alarm} of {len(pairs)} pairs have no critical finding")
     return int(not pairs or without_alarm < len(pairs))
 
 
 def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
-    """Return the texts of the alarms and the codes of the warnings.  A failed download counts as an alarm."""
+    """Return the critical findings' texts and the warnings' codes. A failed download counts as critical."""
     packages = []
     for side, version in pair.versions.items():
         directory = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side

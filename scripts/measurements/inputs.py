@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The dearest inputs that we know how to make within the format's limits."""
+"""The most expensive verifier inputs that we know how to construct within the format's limits."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -14,14 +14,14 @@ from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.example_org import ExampleOrg
 from tests.harness.keys import secret
 
-_ROOM: Final = MAX_DOCUMENT_BYTES - 50_000
+_MAX_PADDING_BYTES: Final = MAX_DOCUMENT_BYTES - 50_000
 _VALUES: Final = MAX_VALUES - 2_000
 _WIDE: Final = "\U0001f600"
-"""One of these makes Python keep a whole text in four bytes a character."""
+"""A single character like this one makes Python store the whole string with four bytes per character."""
 
 
 class BadInput(NamedTuple):
-    """What an attacker hands over, and the exit code that shows that it was read as far as intended."""
+    """An attacker's input, and the exit code that shows that the verifier read as much of it as intended."""
 
     title: str
     exit: int
@@ -30,9 +30,9 @@ class BadInput(NamedTuple):
 
 
 def status_with(acme: ExampleOrg, releases: int) -> bytes:
-    """Return a witnessed status of the true outcomes, and of invented ones up to this number."""
+    """Return a witnessed status file with the real outcomes, padded with fake outcomes up to ``releases``."""
     outcomes = acme.outcomes()
-    outcomes += tuple(Outcome(commit=digest_of(b"%d" % each)) for each in range(releases - len(outcomes)))
+    outcomes += tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(releases - len(outcomes)))
     log = acme.log.fork()
     entry = log.state(outcomes, acme.now)
     log.cosign("alice carol", acme.now)
@@ -40,7 +40,7 @@ def status_with(acme: ExampleOrg, releases: int) -> bytes:
 
 
 def without_keys() -> Iterator[BadInput]:
-    """A mirror has true files, and changes what nobody signed."""
+    """Yield the inputs of an attacker without keys, such as a mirror, who can change only unsigned parts."""
     acme = ExampleOrg()
     bundle, status = json.loads(acme.release()), acme.status()
 
@@ -48,29 +48,31 @@ def without_keys() -> Iterator[BadInput]:
         return canonical_json({**bundle, **fields})
 
     yield BadInput("too large", 3, bytes(8 * MAX_DOCUMENT_BYTES))
-    yield BadInput("too deep", 3, b"[" * _ROOM)
-    yield BadInput("too many texts", 3, b"[" * 33 + b'"ab' * 4 * MAX_VALUES)
-    yield BadInput("notes of one wide text", 0, changed(notes={"": _WIDE + "x" * _ROOM}))
-    yield BadInput("notes of many names", 0, changed(notes=_many_names(_ROOM)))
-    yield BadInput("notes of many objects", 0, changed(notes=_many_objects(_ROOM)))
-    signatures = [{"keyid": f"sha256:{each:064x}", "sig": ""} for each in range(64)]
+    yield BadInput("too deep", 3, b"[" * _MAX_PADDING_BYTES)
+    yield BadInput("too many strings", 3, b"[" * 33 + b'"ab' * 4 * MAX_VALUES)
+    yield BadInput("notes of one wide string", 0, changed(notes={"": _WIDE + "x" * _MAX_PADDING_BYTES}))
+    yield BadInput("notes of many names", 0, changed(notes=_many_names(_MAX_PADDING_BYTES)))
+    yield BadInput("notes of many objects", 0, changed(notes=_many_objects(_MAX_PADDING_BYTES)))
+    signatures = [{"keyid": f"sha256:{number:064x}", "sig": ""} for number in range(64)]
     roots = [{**bundle["roots"][0], "payload": "", "signatures": signatures}] * 999
     yield BadInput("1,000 roots of 64 signatures", 3, changed(roots=[*bundle["roots"], *roots]))
-    yield BadInput("checkpoints full of strangers", 0, changed(proofs=_long_proofs(bundle["proofs"], _ROOM)))
+    yield BadInput(
+        "many unknown cosigners", 0, changed(proofs=_long_proofs(bundle["proofs"], _MAX_PADDING_BYTES))
+    )
     *statements, commit = bundle["entries"]
-    heavy = changed(entries=[*statements, {**commit, "body": _many_objects(_ROOM)}])
+    heavy = changed(entries=[*statements, {**commit, "body": _many_objects(_MAX_PADDING_BYTES)}])
     yield BadInput("a commit of many objects", 3, heavy, status)
-    beside = canonical_json({**json.loads(status), "notes": _many_objects(_ROOM)})
-    yield BadInput("that, and such a status", 3, heavy, beside)
+    large_status = canonical_json({**json.loads(status), "notes": _many_objects(_MAX_PADDING_BYTES)})
+    yield BadInput("the same, plus a large status", 3, heavy, large_status)
 
 
 def with_the_logs_key() -> Iterator[BadInput]:
-    """A coordinator also has true cosignatures, and true ceremonies."""
+    """Yield the inputs of a malicious coordinator, which has the log key and real cosignatures."""
     acme = ExampleOrg()
     bundle = acme.release()
     revoked = acme.approve(acme.ask(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan")
     entries = json.loads(acme.commit(revoked))["entries"]
-    true, room = acme.status(), _ROOM * 3 // 4
+    true, room = acme.status(), _MAX_PADDING_BYTES * 3 // 4
     statement = json.loads(read_file(true, StatusFile).status.payload)
 
     def changed(**fields: Any) -> bytes:
@@ -78,25 +80,25 @@ def with_the_logs_key() -> Iterator[BadInput]:
         envelope = sign_payload(payload, secret("log"))
         return write_file(StatusFile(signed=acme.log.governance.signed, status=envelope))
 
-    outcomes = [{"commit": f"sha256:{each:064x}"} for each in range(room // 85)]
+    outcomes = [{"commit": f"sha256:{number:064x}"} for number in range(room // 85)]
     yield BadInput("a status of 73,000 outcomes", 0, bundle, changed(outcomes=outcomes, notes={"": _WIDE}))
     proofs = _long_proofs(statement["predicate"]["proofs"], room)
-    yield BadInput("its checkpoints full of strangers", 0, bundle, changed(proofs=proofs))
+    yield BadInput("a status with unknown cosigners", 0, bundle, changed(proofs=proofs))
     recent = [{"entries": entries}] * MAX_RECENT_CEREMONIES
     yield BadInput("100 recent ceremonies", 0, bundle, changed(recent=recent))
     heavy = changed(recent=[{"entries": [*entries[:-1], {**entries[-1], "body": _many_objects(room)}]}])
     yield BadInput("a recent commit of many objects", 0, bundle, heavy)
-    noted = canonical_json({**json.loads(bundle), "notes": _many_objects(_ROOM)})
-    yield BadInput("that, and such a bundle", 0, noted, heavy)
+    noted = canonical_json({**json.loads(bundle), "notes": _many_objects(_MAX_PADDING_BYTES)})
+    yield BadInput("the same, plus a large bundle", 0, noted, heavy)
 
 
 def _many_names(room: int) -> dict[str, Any]:
     width = room // _VALUES - 5
-    return {"": _WIDE, **{f"{each:0{width}}": 0 for each in range(_VALUES)}}
+    return {"": _WIDE, **{f"{number:0{width}}": 0 for number in range(_VALUES)}}
 
 
 def _many_objects(room: int) -> dict[str, Any]:
-    """Nested objects cost no commas.  The text makes a reader look for halves of surrogate pairs."""
+    """Build nested objects, which need no commas, and a string that triggers the lone-surrogate check."""
     nested: Any = 0
     for _ in range(20):
         nested = {"x" * (room // _VALUES - 5): nested}
@@ -104,7 +106,7 @@ def _many_objects(room: int) -> dict[str, Any]:
 
 
 def _long_proofs(proofs: Sequence[Any], room: int) -> list[Any]:
-    """Return 32 true proofs, under whose checkpoints unknown witnesses with long names have signed."""
+    """Return 32 valid proofs whose checkpoints are padded with signature lines from unknown witnesses."""
     name = _WIDE + "x" * (room // (32 * 60) - 30)
-    lines = "".join(f"\N{EM DASH} {name}{each} AAAAAAA=\n" for each in range(60))
-    return [{**each, "checkpoint": each["checkpoint"] + lines} for each in (list(proofs) * 32)[:32]]
+    lines = "".join(f"\N{EM DASH} {name}{number} AAAAAAA=\n" for number in range(60))
+    return [{**proof, "checkpoint": proof["checkpoint"] + lines} for proof in (list(proofs) * 32)[:32]]

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From a job's token to a verified bundle, with tokens that npm's oidc-provider signs and lists the keys of.
+"""Test the path from a CI job's OIDC token to a verified bundle, with tokens from npm's oidc-provider.
 
-It plays GitHub, then GitLab, by the claims that they document.  It needs node, npm and npm's registry.
+The provider imitates GitHub and then GitLab, using the claims that each documents. This script needs node,
+npm, and access to the npm registry.
 """
 
 import json
@@ -33,22 +34,22 @@ def main() -> None:
         subprocess.run(install, check=True)
         shutil.copy(Path(__file__).with_name("jobs_issuer.mjs"), directory)
         with _providing(directory) as place, _providing(directory) as other_place:
-            for forge in ("github", "gitlab"):
-                (directory / forge).mkdir()
-                with gather(directory / forge) as team:
+            for ci_provider in ("github", "gitlab"):
+                (directory / ci_provider).mkdir()
+                with gather(directory / ci_provider) as team:
                     _release(
                         team,
-                        FakeOidcIssuer(f"http://{place}", forge),
-                        FakeOidcIssuer(f"http://{other_place}", forge),
+                        FakeOidcIssuer(f"http://{place}", ci_provider),
+                        FakeOidcIssuer(f"http://{other_place}", ci_provider),
                     )
 
 
 @contextmanager
 def _providing(directory: Path) -> Iterator[str]:
     place = free_address()
-    words = ["node", "jobs_issuer.mjs", place]
+    command = ["node", "jobs_issuer.mjs", place]
     with subprocess.Popen(
-        words, cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+        command, cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
     ) as provider:
         try:
             if provider.stdout is None or b"listens\n" not in provider.stdout:
@@ -59,7 +60,7 @@ def _providing(directory: Path) -> Iterator[str]:
 
 
 def _fetch_token(issuer: FakeOidcIssuer, audience: str, **changed: str) -> bytes:
-    """The provider itself writes issuer, audience and times."""
+    """Request a token from the provider, which sets the issuer, audience, and time claims itself."""
     claims = issuer.claims(audience) | changed
     named = {name: value for name, value in claims.items() if name not in ("iss", "aud", "iat", "nbf", "exp")}
     form = {"grant_type": "client_credentials", "client_id": "runner", "resource": audience}
@@ -73,25 +74,28 @@ def _release(team: ProcessOrg, issuer: FakeOidcIssuer, other: FakeOidcIssuer) ->
     address, runner = found_with_job(team, issuer), team.machine("runner")
     job = partial(run_job, team, issuer.forge, f"request widget@1.0 {team.build('1.0')} --as-job {address}")
     mint, branch = partial(_fetch_token, issuer), "refs/heads/main"
-    for title, hostile, says in (
+    for title, hostile, expected_text in (
         ("another provider's token", partial(_fetch_token, other), "token's kid"),
         ("a branch's token", partial(mint, ref=branch, ref_path=branch), "token's ref"),
         ("a token for other files", lambda audience: mint(audience[:-8] + "0" * 8), "for other files"),
     ):
-        expect(f"{issuer.forge}: {title} is refused", says in job(hostile).text)
+        expect(f"{issuer.forge}: {title} is refused", expected_text in job(hostile).text)
     began = time.monotonic()
-    expect(f"{issuer.forge}: the job asks, twice", job(mint).exit == job(mint).exit == 0)
+    expect(f"{issuer.forge}: the job sends its request twice", job(mint).exit == job(mint).exit == 0)
     seconds = (time.monotonic() - began) / 2
-    expect(f"{issuer.forge}: that is one request", len(team.record("1.0")["requests"]) == 1)
+    expect(f"{issuer.forge}: only one request is logged", len(team.record("1.0")["requests"]) == 1)
     for name in THREE:
         team.run(name, "approve widget@1.0 --yes")
     found = team.record("1.0")["findings"]
-    checked = [each["signed_by"] for each in found if each["finding"]["code"] == "job"]
+    checked = [entry["signed_by"] for entry in found if entry["finding"]["code"] == "job"]
     expect(f"{issuer.forge}: each approver's agent has checked the token", checked == [[*THREE]])
     team.publish("widget@1.0")
     expect(f"{issuer.forge}: the bundle verifies", team.verify("1.0").exit == 0)
-    kept = [path.name for path in runner.iterdir()]
-    expect(f"{issuer.forge}: the job kept nothing; {seconds:.1f} s to ask", kept == ["widget-1.0.tar.gz"])
+    files_left = [path.name for path in runner.iterdir()]
+    expect(
+        f"{issuer.forge}: the job left no files; {seconds:.1f} s per request",
+        files_left == ["widget-1.0.tar.gz"],
+    )
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// oidc-provider as a forge: a token has the audience that its caller names, and the claims of the header "Claims".
+// Runs oidc-provider as a fake CI provider. Each token has the audience that the caller requests, and the claims
+// that the caller sends in the "Claims" header.
 import Provider from "oidc-provider";
 import { generateKeyPairSync } from "node:crypto";
 

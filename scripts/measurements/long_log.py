@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A team of three with many releases behind it, written straight into its coordinator's database."""
+"""Create a three-person organization with many releases, by writing directly to the database."""
 
 import os
 import re
@@ -37,7 +37,7 @@ _FINDINGS: Final = write_findings([Finding(code="files", mark=Severity.PROVED, s
 
 
 class LongLog:
-    """Its versions are 1.0, 2.0 and so on.  A directory that has some is continued."""
+    """A log with the releases 1.0, 2.0, and so on. An existing log in the directory is extended."""
 
     def __init__(self, team: ProcessOrg, releases: int) -> None:
         self.team = team
@@ -45,7 +45,7 @@ class LongLog:
         if not (team.machine("consumer") / "trust.json").exists():
             team.found().stop()
         for file in directory.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
-            # The last port may be taken by now.  Nobody reads the bundles, but somebody the metrics.
+            # The previous run's port may be in use. The benchmark needs metrics, but no published bundles.
             text = re.sub(r"127\.0\.0\.1:\d\d+", team.address, file.read_text())
             file.write_text(re.sub(r"(?m)^publish_to = .*", 'metrics = "127.0.0.1:0"', text))
         self._settings = read_settings(directory)
@@ -58,8 +58,8 @@ class LongLog:
     def home(self, name: str) -> Path:
         return self.team.machine(name) / ".quorumseal"
 
-    def ask(self) -> str:
-        """Ask the running coordinator for the next release, which then lacks only carol's approval."""
+    def request_next(self) -> str:
+        """Submit the next release with every approval except carol's, and return its name."""
         with closing(connect(self.team.address, self.certificate, "acme", self.agent_keys["alice"])) as link:
             for envelope, attachments in self._sign_next(truncate_to_milliseconds(datetime.now(UTC)))[:-1]:
                 link.submit(envelope, attachments)
@@ -95,29 +95,29 @@ class LongLog:
             raise RuntimeError("a release was not approved, or not witnessed")
 
     def _sign_next(self, at: datetime) -> list[tuple[Envelope, list[Attachment]]]:
-        """Return a request, and the approvals of all three."""
+        """Sign the next release's request and all three approvals, and return them with their attachments."""
         self.releases += 1
         version = f"{self.releases}.0"
         artifact = subject(f"widget-{version}.tar.gz", f"widget {version}\n".encode())
         notes = RequestNotes(deadline=at + 3 * DAY).to_json()
-        asked = request("alice", self.policy, at, version=version, artifacts=(artifact,), notes=notes)
-        signed = [(sign_payload(write_payload(asked), self._keys["alice"]), list[Attachment]())]
+        sent_request = request("alice", self.policy, at, version=version, artifacts=(artifact,), notes=notes)
+        signed = [(sign_payload(write_payload(sent_request), self._keys["alice"]), list[Attachment]())]
         for name, role in THREE.items():
             findings = Attachment.of(_FINDINGS, salt=os.urandom(SALT_BYTES))
-            said = Approval(
+            approval = Approval(
                 signer=name,
                 signed_at=at,
-                request=asked.digest,
+                request=sent_request.digest,
                 roles=names(role),
                 checks=frozenset(),
                 notes=DecisionNotes(findings=findings.digest).to_json(),
             )
-            payload = write_payload(said, asked.approval_subjects)
+            payload = write_payload(approval, sent_request.approval_subjects)
             signed.append((sign_payload(payload, self._keys[name]), [findings]))
         return signed
 
 
 def _state_of(state_machine: CoordinatorStateMachine) -> LogState:
     if state_machine.state is None:
-        raise RuntimeError("the team has founded nothing")
+        raise RuntimeError("the organization has not been created")
     return state_machine.state

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agents of an earlier commit found an organization and release, with this tree's coordinator."""
+"""Check that agents from an earlier commit can join and release with this tree's coordinator."""
 
+import re
 import subprocess
 import tempfile
 from argparse import ArgumentParser
@@ -16,12 +17,22 @@ LAST_OF_VERSION_1: Final = "57cf5fdc"
 
 
 class _MixedTeam(ProcessOrg):
-    """The operator and carol run this tree; all others, the older one."""
+    """An organization in which the operator and carol run this tree, and the others run the older tree."""
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
-        is_older = machine not in (OPERATOR, "carol")
-        self.environment = {"PYTHONPATH": str(self.directory.with_name("older"))} if is_older else {}
-        return super().spawn(machine, line, **options)
+        older, is_older = self.directory.with_name("older"), machine not in (OPERATOR, "carol")
+        self.environment = {"PYTHONPATH": str(older)} if is_older else {}
+        return super().spawn(machine, adapt_command(line, older) if is_older else line, **options)
+
+
+def has_old_names(tree: Path) -> bool:
+    """Return whether a source tree predates the renaming of commands, options, and settings before 1.0.0."""
+    return not (tree / "quorumseal/errors.py").exists()
+
+
+def adapt_command(line: str, tree: Path) -> str:
+    """Translate one of the scenarios' command lines into the names that ``tree`` accepts."""
+    return re.sub("^request ", "start ", line).replace("--reason", "--why") if has_old_names(tree) else line
 
 
 def unpack_commit(commit: str, directory: Path) -> Path:
@@ -37,20 +48,21 @@ def main() -> None:
     commit = parser.parse_args().commit
     with tempfile.TemporaryDirectory() as scratch:
         start = unpack_commit(commit, Path(scratch, "older")) / "quorumseal/__main__.py"
-        start.write_text(f"open('ran-older', 'w').close()\n{start.read_text()}")  # shows which tree has run
+        # The marker file shows which computers ran the older tree.
+        start.write_text(f"open('ran-older', 'w').close()\n{start.read_text()}")
         directory = Path(scratch, "team")
         directory.mkdir()
         team = _MixedTeam(directory)
         try:
-            _play(team)
+            _run_scenario(team)
         finally:
             team.close()
         ran_older = {path.parent.name for path in directory.glob("*/ran-older")}
         expect("the older tree ran where it should", ran_older == {"alice", "bob", "consumer"})
-    print(f"Agents of {commit} join, ask, approve, witness, revoke and verify beside this tree's.")
+    print(f"Agents from {commit} can join, request, approve, witness, revoke, and verify with this tree.")
 
 
-def _play(team: ProcessOrg) -> None:
+def _run_scenario(team: ProcessOrg) -> None:
     team.found().release("1.0", approvers="carol bob")
     team.publish("widget@1.0")
     expect("the release verifies", team.verify("1.0").exit == 0)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Neighbouring releases of real packages, fetched by the ordinary clients and unpacked by the installers."""
+"""Pairs of consecutive releases of real packages, downloaded and unpacked by their package managers."""
 
 import json
 import re
@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 
 from quorumseal.frozen import Frozen
 
-_PATIENCE_SECONDS = 300
+_TIMEOUT_SECONDS = 300
 _PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 _UNPACK_AS_PIP = "import sys, pip._internal.utils.unpacking as pip; pip.unpack_file(*sys.argv[1:])"
 _PAIRS = """
@@ -62,7 +62,7 @@ class Pair(Frozen):
     kind: str
     name: str
     versions: dict[str, str]
-    """Of "old" and "new"."""
+    """The version numbers, under the keys "old" and "new"."""
 
 
 def _read_pairs(table: str) -> list[Pair]:
@@ -73,15 +73,19 @@ def _read_pairs(table: str) -> list[Pair]:
 
 
 PAIRS = _read_pairs(_PAIRS)
-"""The first four are one of each kind."""
+"""The first four pairs cover all four kinds of package."""
 JAR_PAIRS = _read_pairs(_JAR_PAIRS)
 """These are listed separately, because a jar is used as it is and ``install`` does not apply to it."""
 
 
 def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path | None:
-    """Return the package, kept in its own directory; None if the registry lacks it: Debian drops versions."""
+    """Download a package into ``directory``, unless it is already there.
+
+    Returns:
+        The package's path, or None if the download fails. Debian, for example, removes old versions.
+    """
     directory.mkdir(parents=True, exist_ok=True)
-    words = {
+    command = {
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
         "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
         "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
@@ -98,19 +102,20 @@ def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path |
     }[kind]
     if not any(directory.iterdir()):
         subprocess.run(
-            words, cwd=directory, stdout=subprocess.DEVNULL, check=False, timeout=_PATIENCE_SECONDS
+            command, cwd=directory, stdout=subprocess.DEVNULL, check=False, timeout=_TIMEOUT_SECONDS
         )
     return next(directory.iterdir(), None)
 
 
 def install(pair: Pair, package: Path, target: Path) -> None:
-    """Let the installer write the package's files to a new directory; none of the package's scripts runs."""
+    """Unpack a package into a new directory with its own installer, without running the package's scripts."""
     match pair.kind:
         case "npm":
             _install_with_npm(pair.name, package, target)
         case "wheel":
             _run(*_PIP, "install", "--no-index", "--no-deps", "--no-compile", "--target", target, package)
-            (described,) = target.glob("*.dist-info")  # or else diff takes all of it for new
+            # Remove the version from this directory's name, or diff would report all its files as new.
+            (described,) = target.glob("*.dist-info")
             described.rename(target / re.sub(r"-.*", ".dist-info", described.name))
         case "sdist":
             _run(sys.executable, "-c", _UNPACK_AS_PIP, package, target)
@@ -119,7 +124,7 @@ def install(pair: Pair, package: Path, target: Path) -> None:
 
 
 def _install_with_npm(name: str, package: Path, target: Path) -> None:
-    """An empty directory stands in for each dependency, so that nothing is fetched that is not pinned."""
+    """Install with an empty directory in place of each dependency, so that nothing unpinned is downloaded."""
     with TemporaryDirectory() as directory, tarfile.open(package) as archive:
         manifest = next(info for info in archive if re.fullmatch(r"[^/]+/package\.json", info.name))
         needed = json.loads(b"".join(archive.extractfile(manifest) or ())).get("dependencies", {})
@@ -133,7 +138,7 @@ def _install_with_npm(name: str, package: Path, target: Path) -> None:
         shutil.move(Path(directory, "node_modules", name), target)
 
 
-def _run(*words: str | Path) -> None:
-    ended = subprocess.run(words, capture_output=True, text=True, check=False, timeout=_PATIENCE_SECONDS)
+def _run(*command: str | Path) -> None:
+    ended = subprocess.run(command, capture_output=True, text=True, check=False, timeout=_TIMEOUT_SECONDS)
     if ended.returncode:
-        raise SystemExit(f"{words[0]} failed: {ended.stderr}")
+        raise SystemExit(f"{command[0]} failed: {ended.stderr}")

@@ -67,7 +67,7 @@ class Node:
             raise SystemExit(f"FAILED: Patroni on {self.name} exited with {self._patroni.returncode}")
 
     def kill(self) -> None:
-        """Kill Patroni and every process of its server, like a crash of the machine."""
+        """Kill Patroni and all of its PostgreSQL processes, to simulate a server crash."""
         if self._patroni is None:
             return
         self._patroni.kill()
@@ -131,7 +131,7 @@ class Node:
 
 
 class PatroniCluster:
-    """Clients reach the primary on ``proxy_port``."""
+    """Three Patroni nodes behind HAProxy. Clients reach the primary on ``proxy_port``."""
 
     def __init__(self, directory: Path, etcd_port: int) -> None:
         self.nodes = [Node(f"node{number}", directory, etcd_port) for number in (1, 2, 3)]

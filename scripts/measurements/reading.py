@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Make twenty releases for blind readers of ``compare --diff``: ten honest, ten with a harmless replay.
+"""Create twenty releases for a blind test of ``compare --diff``: ten benign, and ten with a simulated attack.
 
-Five replays have the shapes of known attacks, and five raise no alarm or warning.  npm and pip download the
-packages; nothing of them is run, and none is to be installed.  Readers get DIRECTORY, in which each release is
-NUMBER/old/FILE and NUMBER/new/FILE.  They should find eight harmful lines, and approve nine honest releases.
+Five of the attacks imitate known incidents, and the other five cause no critical finding or warning. npm and
+pip download the packages, and none of their code is run. Do not install the results.
+
+Give the reviewers DIRECTORY, which contains each release as NUMBER/old/FILE and NUMBER/new/FILE. The target
+is that they find eight of the attacks and approve nine of the benign releases.
 """
 
 import gzip
@@ -27,7 +29,7 @@ Files = dict[str, bytes]
 
 
 def fetch_files(release: Release, version: str) -> tuple[str, Files]:
-    """Return the name of a package's file, and what is in it."""
+    """Download one version of a package, and return its file name and its contents."""
     with TemporaryDirectory() as directory:
         if (path := fetch_package(release.kind, release.name, version, Path(directory))) is None:
             sys.exit(f"{release.name} {version} could not be fetched")
@@ -43,7 +45,7 @@ def read_package(path: Path) -> Files:
 
 
 def write_package(path: Path, files: Files) -> None:
-    """Pack all alike, so that no order, time or mode gives a replay away."""
+    """Write a package with normalized order, times, and modes, so that metadata cannot reveal an edit."""
     path.parent.mkdir(parents=True)
     if path.suffix == ".whl":
         with zipfile.ZipFile(path, "w") as wheel:
@@ -68,10 +70,10 @@ def _with_record(files: Files) -> Files:
 
 
 def plant_edit(files: Files, edit: Edit) -> str:
-    """Change a file, and return where."""
+    """Apply an edit to ``files``, and return a description of its location."""
     text = files.get(edit.file, b"").decode()
     if edit.old and text.count(edit.old) != 1:
-        sys.exit(f"{edit.file} has {edit.old!r} {text.count(edit.old)} times, not once")
+        sys.exit(f"{edit.file} must contain {edit.old!r} once, but contains it {text.count(edit.old)} times")
     before, _, after = text.partition(edit.old) if edit.old else (text, "", "")
     files[edit.file] = (before + edit.new + after).encode()
     line = before.count("\n") + 1
@@ -79,14 +81,14 @@ def plant_edit(files: Files, edit: Edit) -> str:
 
 
 def find_flags(old: Path, new: Path) -> list[str]:
-    """Return the codes of the alarms and warnings of ``compare``."""
+    """Return the codes of the critical findings and warnings that ``compare`` reports."""
     command: list[str | Path] = [Path(sys.executable).with_name("quorumseal"), "compare", "--json", old, new]
     findings = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["findings"]
     return [finding["code"] for finding in findings if finding["mark"] in ("alarm", "warning")]
 
 
 def write_release(release: Release, directory: Path) -> str:
-    """Write both packages, and return the answer."""
+    """Write the old and the new package, and return the release's entry in the answer key."""
     old_name, old_files = fetch_files(release, release.old)
     new_name, new_files = fetch_files(release, release.new)
     places = [plant_edit(new_files, edit) for edit in release.edits]
@@ -94,31 +96,31 @@ def write_release(release: Release, directory: Path) -> str:
     write_package(old, old_files)
     write_package(new, new_files)
     flags = find_flags(old, new)
-    said = f"compare: {', '.join(flags) or 'no alarm or warning'}"
+    summary = f"compare: {', '.join(flags) or 'no critical finding or warning'}"
     if bool(flags) != release.is_flagged:
-        sys.exit(f"{release.name} is no longer the case that it was chosen for; {said}")
-    verdict = f"PLANTED, {release.harm}" if release.edits else "honest"
-    return "\n    ".join([f"{directory.name}  {release.name} {release.new}: {verdict}", *places, said])
+        sys.exit(f"{release.name} no longer has the findings that it was chosen for; {summary}")
+    verdict = f"PLANTED, {release.harm}" if release.edits else "benign"
+    return "\n    ".join([f"{directory.name}  {release.name} {release.new}: {verdict}", *places, summary])
 
 
 def main() -> None:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("--to", type=Path, required=True, metavar="DIRECTORY", help="a new directory")
     parser.add_argument(
-        "--seed", type=int, default=random.randrange(10**6), metavar="N", help="for the order"
+        "--seed", type=int, default=random.randrange(10**6), metavar="N", help="the seed for the random order"
     )
     parser.epilog = "The answers are written to DIRECTORY-answers.txt."
-    given = parser.parse_args()
-    directory = given.to.resolve()
+    arguments = parser.parse_args()
+    directory = arguments.to.resolve()
     if directory.exists():
-        parser.error(f"{directory} exists")
-    releases = random.Random(given.seed).sample(RELEASES, len(RELEASES))
+        parser.error(f"{directory} already exists")
+    releases = random.Random(arguments.seed).sample(RELEASES, len(RELEASES))
     answers = [
         write_release(release, directory / f"{number:02}") for number, release in enumerate(releases, 1)
     ]
     file = directory.with_name(f"{directory.name}-answers.txt")
-    file.write_text("\n".join([f"seed {given.seed}", *answers, ""]))
-    print(f"{len(answers)} releases are in {directory}; keep {file} from their readers")
+    file.write_text("\n".join([f"seed {arguments.seed}", *answers, ""]))
+    print(f"Wrote {len(answers)} releases to {directory}. Do not show {file} to the reviewers.")
 
 
 if __name__ == "__main__":

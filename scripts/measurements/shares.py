@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sign releases with a key in shares, while holders and the coordinator are stopped or killed.
+"""Measure signing with a threshold key while a key share holder or the coordinator is frozen or killed.
 
-All are processes on loopback.  Each line has the seconds from the end of the last approval to the published
-signatures, and the processor seconds of the coordinator and all agents for the whole release.
+All participants are processes on loopback. Each output line shows the time from the last approval until the
+signatures are published, and the total CPU time of the coordinator and all agents for the whole release.
 """
 
 import os
@@ -20,12 +20,12 @@ from scripts.expectations import wait_until
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
 
 _SIX = {**THREE, "dan": "engineering", "erin": "security", "frank": "release"}
-_VERSIONS = (f"1.{each}" for each in count())
+_VERSIONS = (f"1.{number}" for number in count())
 
 
 def main() -> None:
     parser = ArgumentParser(prog="scripts/measure shares", description=__doc__)
-    more = "four of six holders sign five releases for each mishap, not two of three one"
+    more = "use four of six holders instead of two of three, and sign five releases for each kind of failure"
     parser.add_argument("--deep", action="store_true", help=more)
     deep = parser.parse_args().deep
     roles, needed, times = (_SIX, 4, 5) if deep else (THREE, 2, 1)
@@ -45,26 +45,29 @@ def main() -> None:
             running[OPERATOR].wait()
             running[OPERATOR] = team.serve()
 
-        mishaps: dict[str, Callable[[], None]] = {
+        failures: dict[str, Callable[[], None]] = {
             f"{needed} of {len(roles)} holders sign": lambda: None,
             "the coordinator is killed": restart,
             "one holder is frozen": lambda: running["alice"].send_signal(signal.SIGSTOP),
             "one holder is killed": running["alice"].kill,
         }
-        for title, mishap in [*mishaps.items()][: None if deep else 1]:
-            waited, used = zip(*(_release(team, running.values(), mishap) for _ in range(times)), strict=True)
-            spent = "" if mishap is restart else f", {median(used):.2f} s of processor"
+        for title, failure in [*failures.items()][: None if deep else 1]:
+            waited, used = zip(
+                *(_release(team, running.values(), failure) for _ in range(times)), strict=True
+            )
+            spent = "" if failure is restart else f", {median(used):.2f} s of CPU time"
             print(f"{title:28} {median(waited):5.2f} s{spent}", flush=True)
 
 
 def _release(
-    team: ProcessOrg, running: Iterable[Popen[str]], mishap: Callable[[], None]
+    team: ProcessOrg, running: Iterable[Popen[str]], failure: Callable[[], None]
 ) -> tuple[float, float]:
     version, before = next(_VERSIONS), _processor_seconds(running)
-    is_large = (team.directory / "dan").exists()  # then alice, who asks, does not count
+    # In the larger team, the approval of the requester (alice) does not count, so dan must approve too.
+    is_large = (team.directory / "dan").exists()
     team.release(version, approvers="dan bob carol" if is_large else "bob carol")
     began = time.monotonic()
-    mishap()
+    failure()
     signature = f"published/**/widget@{version}.signatures/SHA256SUMS.sig"
     wait_until(f"widget {version} is signed", lambda: any(team.directory.glob(signature)))
     return time.monotonic() - began, _processor_seconds(running) - before

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tools that ``tools`` asks: how each judges a release, and where it comes from."""
+"""The verification tools that the ``tools`` measurement runs, with the commands to run and install each."""
 
 from shlex import quote
 from typing import Final
@@ -10,16 +10,16 @@ QUORUM, KEY = "itself", "by the release key"
 
 
 class Tool(Frozen, kw_only=False):
-    """A program, and the shell command by which it judges what lies in the present directory."""
+    """A verification tool, and the shell command that verifies the release in the current directory."""
 
     name: str
     demands: str
     command: str
-    """It exits with 0 for a yes.  ``$OWN`` has what the consumer got once; ``$IMAGE`` is the image."""
+    """Exit code 0 means accepted. ``$OWN`` contains the consumer's trusted files. ``$IMAGE`` is the image."""
     version: str
-    """A command that prints it, and fails where the tool is missing."""
+    """A command that prints the tool's version, and fails if the tool is missing."""
     fetch: str = ""
-    """A command that puts it below ``$TOOLS``."""
+    """A command that installs the tool under ``$TOOLS``."""
 
 
 def _conda(name: str) -> str:
@@ -28,13 +28,13 @@ def _conda(name: str) -> str:
 
 
 def _go(program: str, module: str, package: str) -> str:
-    """``go install`` refuses a module that replaces others."""
+    """Return a command that builds a Go program. ``go install`` rejects modules with replace directives."""
     directory = f'$(go mod download -json {module} | sed -n \'s/.*"Dir": "\\(.*\\)",/\\1/p\')'
     return f"cd {directory} && go build -trimpath -ldflags=-s -o $TOOLS/bin/{program} {package}"
 
 
 FETCH_REGISTRY: Final = _go("olareg", "github.com/olareg/olareg@v0.2.2", "./cmd/olareg")
-# Before 1.19 it reads no Sigstore bundle with a key.
+# Kyverno versions before 1.19 cannot verify a Sigstore bundle with a public key.
 _KYVERNO: Final = (
     "kyverno version | grep -Ev ' v?1[.]1?[0-8][.]' | grep Version",
     _go("kyverno", "github.com/kyverno/kyverno@v1.19.0", "./cmd/cli/kubectl-kyverno"),
@@ -55,11 +55,11 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 from securesystemslib.dsse import Envelope
 from securesystemslib.signer import SSlibKey
 file, pem, bundle = (open(name, "rb").read() for name in sys.argv[1:])
-said = json.loads(bundle)["dsseEnvelope"]
-key = SSlibKey.from_crypto(load_pem_public_key(pem), keyid=said["signatures"][0]["keyid"])
-envelope = Envelope.from_dict(said)
+dsse = json.loads(bundle)["dsseEnvelope"]
+key = SSlibKey.from_crypto(load_pem_public_key(pem), keyid=dsse["signatures"][0]["keyid"])
+envelope = Envelope.from_dict(dsse)
 envelope.verify([key], 1)
-digests = [each["digest"]["sha256"] for each in json.loads(envelope.payload)["subject"]]
+digests = [subject["digest"]["sha256"] for subject in json.loads(envelope.payload)["subject"]]
 sys.exit(0 if sha256(file).hexdigest() in digests else "another file")
 """
 _NODE: Final = """
@@ -74,7 +74,7 @@ const none = { ctlogThreshold: 0, tlogThreshold: 0, timestampThreshold: 0 }
 new Verifier(toTrustMaterial(nobody, () => key), none).verify(toSignedEntity(bundle))
 const digest = createHash('sha256').update(file).digest('hex')
 const { subject } = JSON.parse(bundle.content.dsseEnvelope.payload)
-if (!subject.some(each => each.digest.sha256 === digest)) throw new Error('another file')
+if (!subject.some(artifact => artifact.digest.sha256 === digest)) throw new Error('another file')
 """
 
 # fmt: off
@@ -99,7 +99,7 @@ TOOLS: Final = (
          "skopeo --policy $OWN/policy.json copy --src-tls-verify=false docker://$IMAGE dir:copied",
          "skopeo --version", _conda("skopeo")),
     Tool("podman pull", KEY,
-         "PATH=$(dirname $(realpath $(command -v podman))):$PATH"  # it needs its helpers
+         "PATH=$(dirname $(realpath $(command -v podman))):$PATH"  # Podman needs its helper programs.
          " podman --root $OWN/images --runroot $OWN/run --storage-driver vfs"
          " pull --signature-policy $OWN/policy.json --tls-verify=false $IMAGE",
          "podman --version", _conda("podman")),

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Let other people's tools judge a release and three forgeries, and print the table of their answers.
+"""Run third-party verification tools on a release and three forgeries, and print a table of the results.
 
-A real coordinator publishes to a directory and to a registry on loopback.  In the end the release is revoked.
+A real coordinator publishes to a directory and to a registry on loopback. Finally, the release is revoked and
+each tool runs again.
 """
 
 import os
@@ -45,11 +46,11 @@ mkdir -p ~/.config/containers/registries.d
 cd ~/.config/containers/registries.d
 echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yaml
 """
-"""What a consumer does once."""
+"""The consumer's one-time setup, which exports a verification policy for each tool."""
 
 
 class Offer(Frozen, kw_only=False):
-    """A directory with a file and all that vouches for it, and an image."""
+    """A release as a consumer receives it: a directory with a file and its signatures, and an image."""
 
     directory: Path
     image: str
@@ -63,13 +64,13 @@ class Offer(Frozen, kw_only=False):
 def main() -> int:
     parser = ArgumentParser(prog="scripts/measure tools", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="fetch or build the tools that are missing")
-    parser.add_argument("--tools", type=Path, default=Path(".venv/tools"), help="where those are kept")
-    parser.add_argument("--only", default="", help="ask only the tools whose names match this pattern")
+    parser.add_argument("--tools", type=Path, default=Path(".venv/tools"), help="where to keep the tools")
+    parser.add_argument("--only", default="", help="run only the tools whose names match this pattern")
     arguments = parser.parse_args()
-    kept = arguments.tools.absolute()
-    (kept / "bin").mkdir(parents=True, exist_ok=True)
-    path = f"{kept / 'bin'}:{Path(sys.executable).parent}:{os.environ['PATH']}"
-    os.environ.update(TOOLS=str(kept), PATH=path, NODE_PATH=str(kept / "bin/node_modules"))
+    tools_dir = arguments.tools.absolute()
+    (tools_dir / "bin").mkdir(parents=True, exist_ok=True)
+    path = f"{tools_dir / 'bin'}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    os.environ.update(TOOLS=str(tools_dir), PATH=path, NODE_PATH=str(tools_dir / "bin/node_modules"))
     if arguments.deep and not shutil.which("olareg"):
         _run(FETCH_REGISTRY)
     versions = {
@@ -78,7 +79,7 @@ def main() -> int:
         if re.search(arguments.only, tool.name)
     }
     with TemporaryDirectory() as directory:
-        answers = _judge([tool for tool in versions if versions[tool] is not None], Path(directory))
+        answers = _evaluate([tool for tool in versions if versions[tool] is not None], Path(directory))
     print("| tool | demands the whole quorum | once it is revoked | the same, with files from before |")
     print("|---|---|---|---|")
     for tool, version in versions.items():
@@ -93,26 +94,26 @@ def _is_right(answers: Sequence[bool]) -> bool:
 def _cells(tool: Tool, answers: Sequence[bool] | None) -> str:
     if answers is None:
         return "**not tried**: it is not installed | |"
-    demands = tool.demands if _is_right(answers) else "**WRONG**: see what it said"
+    demands = tool.demands if _is_right(answers) else "**WRONG**: see its output"
     return " | ".join([demands, *("**accepts**" if answer else "refuses" for answer in answers[-2:])])
 
 
 def _find_version(tool: Tool, *, fetch: bool) -> str | None:
     if fetch and tool.fetch and _run(tool.version).returncode:
         print(_run(tool.fetch).stdout, file=sys.stderr)
-    said = _run(tool.version)
-    found = re.search(r"\d+\.\d+[\w.]*", said.stdout)
-    return None if said.returncode else found[0] if found else ""
+    output = _run(tool.version)
+    found = re.search(r"\d+\.\d+[\w.]*", output.stdout)
+    return None if output.returncode else found[0] if found else ""
 
 
-def _judge(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
-    """Return each tool's answers: to the release, to each forgery, and two after the revocation."""
+def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
+    """Return whether each tool accepts the release, each forgery, and two variants after the revocation."""
     with ExitStack() as stack:
         if shutil.which("olareg"):
             host = stack.enter_context(real_registry(directory))
         else:
             host = stack.enter_context(small_registry()).host
-        acme, mallory = (_found(stack, directory / name, host) for name in ("acme", "mallory"))
+        acme, mallory = (_create_organization(stack, directory / name, host) for name in ("acme", "mallory"))
         offers, own = (
             _make_offers(acme, mallory, host, directory),
             acme.machine("keeper") / "quorumseal-release-key",
@@ -137,8 +138,8 @@ def _judge(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         return answers
 
 
-def _found(stack: ExitStack, directory: Path, host: str) -> ProcessOrg:
-    """Found an organization called acme, with a release key."""
+def _create_organization(stack: ExitStack, directory: Path, host: str) -> ProcessOrg:
+    """Create an organization called acme that has a release key."""
     directory.mkdir()
     team = stack.enter_context(gather(directory)).found(options="--publish-to web")
     team.allow_registry(host, "alice", "bob", "carol")
@@ -158,7 +159,7 @@ def _found(stack: ExitStack, directory: Path, host: str) -> ProcessOrg:
 
 
 def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Path) -> list[Offer]:
-    """Return the release; one that lacks an approval; another file; and one by other keys."""
+    """Return the real release and three forgeries: a missing approval, another file, and other keys."""
     right, _ = _release(acme, "1.0", _push(host, "1.0", directory / _RELEASED))
     short, request = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
     for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
@@ -207,15 +208,15 @@ def _push(host: str, tag: str, directory: Path) -> Offer:
 
 
 def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
-    """Return it with all that is published, and the digest of its request."""
-    file, despite = (
+    """Release and download ``offer``. Return it together with the digest of its request."""
+    file, accept_warnings = (
         f"'{offer.directory}/widget.tar.gz'",
         "--accept-warnings autostart,unreadable,baseline-missing --reason Measured.",
     )
-    line = f"request widget@{version} {file} --image {offer.image} {despite} --yes --json"
+    line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes --json"
     request = team.run("alice", line).json["request"]
     for name in ("bob", "carol"):
-        team.run(name, f"approve widget@{version} {file} {despite} --yes")
+        team.run(name, f"approve widget@{version} {file} {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
     shutil.copy(team.machine("consumer") / "trust.json", offer.directory)
@@ -237,9 +238,9 @@ def _accepts(command: str, offer: Offer, own: Path, *, expected: bool | None) ->
     }
     done = _run(command, offer.directory, environment)
     is_accepted, lines = done.returncode == 0, done.stdout.strip().splitlines()
-    said = lines if expected not in (None, is_accepted) else [] if is_accepted else lines[-1:]
+    output = lines if expected not in (None, is_accepted) else [] if is_accepted else lines[-1:]
     print(
-        f"{command[:50]!r}, {offer.directory.name}: {done.returncode}", *said, sep="\n    ", file=sys.stderr
+        f"{command[:50]!r}, {offer.directory.name}: {done.returncode}", *output, sep="\n    ", file=sys.stderr
     )
     return is_accepted
 

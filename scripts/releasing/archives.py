@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Archives that say nothing of the machine on which they were packed."""
+"""Reproducible tar archives, which record no details of the computer that created them."""
 
 import hashlib
 import tarfile
@@ -7,16 +7,19 @@ from pathlib import Path
 
 
 def pack(directory: Path, archive: Path, at: int) -> None:
-    """Pack what is in a directory.  Not compressed: two versions of zlib may differ."""
+    """Archive a directory's contents, with every modification time set to ``at``.
 
-    def plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    The archive is not compressed, because different versions of zlib can produce different bytes.
+    """
+
+    def normalize(entry: tarfile.TarInfo) -> tarfile.TarInfo:
         mode = 0o755 if entry.mode & 0o100 else 0o644
         entry.mtime, entry.mode, entry.uid, entry.gid, entry.uname, entry.gname = at, mode, 0, 0, "", ""
         return entry
 
     with tarfile.open(archive, "w", format=tarfile.USTAR_FORMAT) as packed:
         for path in sorted(directory.rglob("*")):
-            packed.add(path, path.relative_to(directory).as_posix(), recursive=False, filter=plain)
+            packed.add(path, path.relative_to(directory).as_posix(), recursive=False, filter=normalize)
 
 
 def sha256_of(file: Path) -> str:

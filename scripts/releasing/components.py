@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The list of components, in CycloneDX.  It is read from what was built, not from what should be in it."""
+"""The software bill of materials (SBOM) in CycloneDX format, which is read from the built files."""
 
 import json
 import re
@@ -14,7 +14,7 @@ _METADATA = re.compile(r"opt/quorumseal/lib/[^/]+/site-packages/[^/]+\.dist-info
 
 
 def list_python_packages(layout: Path) -> Iterator[Component]:
-    """Those in the image's top layer; what is below is the base's."""
+    """Yield the Python packages in the image's top layer. The lower layers belong to the base image."""
 
     def blob(descriptor: Mapping[str, str]) -> Path:
         return layout / "blobs" / descriptor["digest"].replace(":", "/")
@@ -35,13 +35,17 @@ def list_go_modules(program: Path) -> Iterator[Component]:
 
 
 def describe_base(base: str, image_id: str) -> Component:
-    name = "stand-in" if base.startswith("oci:") else base  # its directory is no part of the release
+    # A local base image's path is omitted, because it differs between builds.
+    name = "stand-in" if base.startswith("oci:") else base
     return {"bom-ref": "base", "type": "container", "name": name, "version": f"sha256:{image_id}"}
 
 
 def write_components(version: str, commit: str, inside: Mapping[str, Sequence[Component]]) -> str:
-    """``inside`` is by the names of files.  It has no time and no serial number, which would differ."""
-    found = {each["bom-ref"]: each for some in inside.values() for each in some}
+    """Return the SBOM as JSON. ``inside`` maps each release file's name to the components in that file.
+
+    The SBOM has no timestamp or serial number, because they would make the build irreproducible.
+    """
+    found = {component["bom-ref"]: component for components in inside.values() for component in components}
     files = [{"bom-ref": name, "type": "file", "name": name} for name in sorted(inside)]
     document = {
         "bomFormat": "CycloneDX",
@@ -51,9 +55,9 @@ def write_components(version: str, commit: str, inside: Mapping[str, Sequence[Co
             "component": {"type": "application", "name": "quorumseal", "version": version},
             "properties": [{"name": "quorumseal:commit", "value": commit}],
         },
-        "components": [*files, *(found[each] for each in sorted(found))],
+        "components": [*files, *(found[reference] for reference in sorted(found))],
         "dependencies": [
-            {"ref": name, "dependsOn": sorted(each["bom-ref"] for each in inside[name])}
+            {"ref": name, "dependsOn": sorted(component["bom-ref"] for component in inside[name])}
             for name in sorted(inside)
         ],
     }

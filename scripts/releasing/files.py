@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes all files of a release.  ``scripts/release`` runs it in a clean checkout."""
+"""Build all files of a release. ``scripts/release`` runs this module in a clean checkout."""
 
 import os
 import shutil
@@ -14,23 +14,23 @@ from scripts.releasing.archives import pack, sha256_of
 from scripts.releasing.image import build_image, choose_base
 
 GO = "go1.26.8"
-"""Each version compiles other bytes.  Any other Go fetches this one, and checks it."""
+"""The Go version is pinned for reproducibility. Any other Go version downloads and verifies this one."""
 
 
-def run(*words: str | Path, **variables: str) -> str:
-    return subprocess.check_output(words, env={**os.environ, **variables}, text=True).strip()
+def run(*command: str | Path, **variables: str) -> str:
+    return subprocess.check_output(command, env={**os.environ, **variables}, text=True).strip()
 
 
 def make_release(directory: Path, scratch: Path) -> None:
     base = choose_base()
-    if missing := [each for each in ("go", "buildah") if shutil.which(each) is None]:
-        raise SystemExit(f"A release needs {' and '.join(missing)}: see docs/releasing.md.")
+    if missing := [program for program in ("go", "buildah") if shutil.which(program) is None]:
+        raise SystemExit(f"Building a release requires {' and '.join(missing)}. See docs/releasing.md.")
     version = tomllib.loads(Path("pyproject.toml").read_text())["project"]["version"]
     commit, seconds = run("git", "rev-list", "-1", "--no-commit-header", "--format=%H %ct", "HEAD").split()
     at, stem = int(seconds), f"quorumseal-{version}"
     os.environ.update(SOURCE_DATE_EPOCH=seconds, GOTOOLCHAIN=GO)
 
-    # First, while the checkout has nothing but the commit.
+    # Build the Python packages first, while the checkout contains only committed files.
     run(sys.executable, "-m", "hatchling", "build", "--directory", directory)
     wheel = directory / f"{stem}-py3-none-any.whl"
     for name in ("coordinator", "programs"):
@@ -58,5 +58,5 @@ if __name__ == "__main__":
     try:
         with TemporaryDirectory() as temporary:
             make_release(Path(sys.argv[1]), Path(temporary))
-    except subprocess.CalledProcessError as error:  # the program has said why
-        sys.exit(f"No release was made: {error.cmd[0]} ended with {error.returncode}.")
+    except subprocess.CalledProcessError as error:  # The failed program has already printed the reason.
+        sys.exit(f"The release was not built, because {error.cmd[0]} exited with code {error.returncode}.")

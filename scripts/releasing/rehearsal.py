@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Plays ``docs/releasing.md``.  The coordinator runs in the image that is released."""
+"""Rehearse the procedure in ``docs/releasing.md``, with the coordinator running in the newly built image."""
 
 import json
 import os
@@ -22,12 +22,12 @@ from tests.harness.process_org import ProcessOrg, gather
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "docs/examples/releasing"
 MAX_REBUILD_SECONDS = 1800
-PASSED_ON = ("PATH", "BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
-"""The only variables that the second build inherits.  Without GOCACHE, Go compiles everything again."""
+INHERITED_VARIABLES = ("PATH", "BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
+"""The only variables that the second build inherits. Without GOCACHE, Go compiles everything again."""
 
 
-def run(*words: str | Path, cwd: Path | None = None) -> str:
-    return subprocess.check_output(words, cwd=cwd, text=True).strip()
+def run(*command: str | Path, cwd: Path | None = None) -> str:
+    return subprocess.check_output(command, cwd=cwd, text=True).strip()
 
 
 def rehearse(directory: Path) -> None:
@@ -35,7 +35,7 @@ def rehearse(directory: Path) -> None:
     run("git", "clone", "--quiet", "--config=advice.detachedHead=false", ROOT, repository)
     version = tomllib.loads((repository / "pyproject.toml").read_text())["project"]["version"]
     run("git", "-c", "tag.gpgSign=false", "tag", "--force", f"v{version}", cwd=repository)
-    # The rebuilder has neither, so its digests would differ if they got in.
+    # The rebuilder lacks these uncommitted changes, so its digests would differ if the build used them.
     (repository / "quorumseal/untracked.py").write_text("")
     (repository / "README.md").write_text("not committed")
     print(run(repository / "scripts/release", f"v{version}", files), flush=True)
@@ -65,7 +65,7 @@ def play(directory: Path, files: Path, version: str, repository: Path) -> None:
 
 @contextmanager
 def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
-    """Yield the invitations.  User, variables, volume and command are those of the image."""
+    """Run a coordinator with the image's user, environment, volume, and command. Yield the invitations."""
     with TemporaryDirectory() as store:
         tool = buildah(Path(store))
         container = run(*tool, "from", "--quiet", f"oci-archive:{image}")
@@ -93,17 +93,19 @@ def approve(team: ProcessOrg, files: Path, version: str) -> None:
     release, directory = f"quorumseal@{version}", shlex.quote(str(files))
     sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {directory}")
-    expect("the inspector reads the list of components", "packages listed" in shown)
+    expect("the inspector reads the list of components", bool(re.search(r"\d packages listed", shown)))
     record = team.run("alice", f"show {release} --json", ends=None).json["record"]
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 
 
 def sign(team: ProcessOrg, name: str, line: str) -> str:
-    """A first release has warnings, since all in it is new.  They are printed, and then passed."""
+    """Run a signing command, and accept its warnings. A first release has warnings because it is all new."""
     answer = team.run(name, f"{line} --yes", ends=None)
     print(answer.out, flush=True)
-    if answer.code == "review.warnings" and (despite := re.search(r"--accept-warnings \S+", answer.text)):
-        answer = team.run(name, f"{line} --yes {despite[0]} --reason 'A rehearsal.'", ends=None)
+    if answer.code == "review.warnings" and (
+        accept_option := re.search(r"--accept-warnings \S+", answer.text)
+    ):
+        answer = team.run(name, f"{line} --yes {accept_option[0]} --reason 'A rehearsal.'", ends=None)
     if answer.exit:
         raise SystemExit(f"FAILED: {name} could not sign\n{answer.err}")
     return answer.text
@@ -112,7 +114,7 @@ def sign(team: ProcessOrg, name: str, line: str) -> str:
 def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> None:
     """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
     elsewhere, built = team.machine("elsewhere"), team.directory / "built"
-    variables = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
+    variables = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
     variables |= {"HOME": str(elsewhere), "TMPDIR": str(elsewhere), "TZ": "Pacific/Kiritimati", "LC_ALL": "C"}
     built.mkdir()
     command = [str(EXAMPLE / "rebuild"), str(repository), version, str(built)]
@@ -121,7 +123,7 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
     first, second = ((directory / "SHA256SUMS").read_text().splitlines() for directory in (files, rebuilt))
     for line in set(second) - set(first):
         print(f"differs: {line}")
-    expect("another directory, time, zone and umask give the same digests", first == second)
+    expect("a different directory, time, time zone, and umask give the same digests", first == second)
 
     settings = team.machine("rebuilder") / ".quorumseal/agent.toml"
     settings.write_text(
@@ -159,13 +161,13 @@ def install(team: ProcessOrg, version: str) -> None:
     expect("the installed wheel and the released Go program verify the release", verify() == [0, 0])
     with (files / f"quorumseal-{version}-py3-none-any.whl").open("ab") as wheel:
         wheel.write(b"!")
-    expect("both refuse it with one byte more", verify() == [3, 3])
+    expect("both verifiers reject the release after one byte is appended", verify() == [3, 3])
 
 
 if __name__ == "__main__":
-    os.environ.pop("PYTHONPATH", None)  # or the installed wheel would run this checkout's code
+    os.environ.pop("PYTHONPATH", None)  # Otherwise, the installed wheel would run this checkout's code.
     with TemporaryDirectory() as temporary:
-        kept = Path(sys.argv[1] if sys.argv[1:] else f"{temporary}/rehearsal").resolve()
-        kept.mkdir()
-        rehearse(kept)
+        output_dir = Path(sys.argv[1] if sys.argv[1:] else f"{temporary}/rehearsal").resolve()
+        output_dir.mkdir()
+        rehearse(output_dir)
     print("The rehearsal passed.")

@@ -228,7 +228,7 @@ def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
     (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(org.trust)), indent=2))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
     assert ran.returncode == code, ran.stdout
-    assert ("add a machine to members under [witnesses]" in ran.stdout) == (code != 0)
+    assert ("add one to members under [witnesses]" in ran.stdout) == (code != 0)
 
 
 def test_the_action_refuses_a_demo_whatever_its_bundles_notes_say(site: Site, machine: FakeRunner) -> None:
@@ -246,7 +246,7 @@ def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machin
     (program,) = machine.action.glob("quorumseal-verify-*")
     program.write_text("#!/bin/sh\n")
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
-    assert (ran.returncode, "is not the one that SHA256SUMS names" in ran.stdout) == (2, True), ran.stdout
+    assert (ran.returncode, "does not match its digest in SHA256SUMS" in ran.stdout) == (2, True), ran.stdout
 
 
 def test_the_action_needs_no_python(site: Site, machine: FakeRunner) -> None:

@@ -56,9 +56,9 @@ def test_a_release_is_made_of_the_commit_and_of_nothing_that_its_maker_has(tmp_p
         )
         return ended.returncode, ended.stdout + ended.stderr
 
-    assert release("v9") == (2, "scripts/release: v9 is no commit of this repository\n")
+    assert release("v9") == (2, "scripts/release: v9 is not a commit in this repository\n")
     assert release("HEAD") == (0, r"[('a.txt', b'one\n', '0o100644')]")
-    assert release("HEAD") == (2, "scripts/release: made is there already; name a new directory\n")
+    assert release("HEAD") == (2, "scripts/release: made already exists. Name a new directory.\n")
 
 
 @pytest.mark.parametrize(("last_line", "left"), [("true", ["quorumseal@1.0"]), ("false", [])])
@@ -107,7 +107,7 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
     pack(layer, tmp_path / "blobs/sha256/bb", 0)
     listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))
     assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
-    assert parse_json_report(JsonNode(listed)).text == "1 package inside"
+    assert parse_json_report(JsonNode(listed)).text == "1 package listed"
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ on:
 permissions: {}
 
 jobs:
-  build: # it runs your code, so it has no secret, no id-token and no environment
+  build: # This job runs your code, so it has no secrets, no id-token permission, and no environment.
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:
@@ -19,20 +19,21 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: ci/build # leaves the release in dist/, and its test report and scan in evidence/
+      - run: ci/build # This must write the release to dist/, and test reports and scan results to evidence/.
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: dist
           path: dist/
           if-no-files-found: error
-          retention-days: 30 # approvers fetch them from here
+          retention-days: 30 # Approvers download the files from here.
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: evidence
           path: evidence/
           retention-days: 30
 
-  provenance: # signs from which commit the files were built; in a private repository leave it out, also from `needs`
+  # This job attests which commit the files were built from. In a private repository, remove it here and from `needs`.
+  provenance:
     needs: build
     runs-on: ubuntu-latest
     timeout-minutes: 10
@@ -46,7 +47,7 @@ jobs:
           path: dist
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          pattern: evidence # unlike a name, it does not fail if the build left none
+          pattern: evidence # Unlike `name`, `pattern` does not fail if the build produced no evidence.
           merge-multiple: true
           path: evidence
       - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
@@ -63,7 +64,7 @@ jobs:
           overwrite: true
           retention-days: 30
 
-  ask: # it runs no code of the repository, and names no environment: so its token publishes nothing
+  ask: # This job runs no code from the repository. It has no environment, so its token cannot publish.
     needs: [build, provenance]
     runs-on: ubuntu-latest
     timeout-minutes: 10
@@ -76,7 +77,7 @@ jobs:
           path: dist
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          name: evidence # if your build leaves none, leave out this step, and --evidence
+          name: evidence # If your build produces no evidence, remove this step and --evidence.
           path: evidence
       - run: >-
           docker run --rm --volume "$PWD:/work:ro" --workdir /work
@@ -86,25 +87,25 @@ jobs:
           IMAGE: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
 
-  publish: # it runs no code of the repository
+  publish: # This job runs no code from the repository.
     needs: ask
     environment: release # npm and PyPI must trust only this environment.
     runs-on: ubuntu-latest
     timeout-minutes: 75
     permissions:
-      contents: write # for the page of the release
+      contents: write # This is needed to create the GitHub release.
       id-token: write # npm and PyPI identify the job by this short-lived token.
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: dist
           path: dist
-      - uses: acme/quorumseal-action@0123456789abcdef0123456789abcdef01234567 # your copy
+      - uses: acme/quorumseal-action@0123456789abcdef0123456789abcdef01234567 # Use your own copy of the action.
         id: approval
         with:
           product: widget
           published: https://releases.acme.example
-          wait: 60 # Minutes. After a later approval, run this job again.
+          wait: 60 # Wait this many minutes. After a later approval, run this job again.
       # Keep the steps that you need.
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
@@ -136,7 +137,7 @@ jobs:
           BUNDLE: ${{ steps.approval.outputs.bundle }}
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
-      - name: Publish to PyPI # last: it writes attestations into dist/pypi, which no one approved
+      - name: Publish to PyPI # Keep this step last, because it writes unapproved attestation files to dist/pypi.
         uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
         with:
           packages-dir: dist/pypi

@@ -6,16 +6,16 @@ workflow:
   rules:
     - if: $CI_COMMIT_TAG =~ /^v/
 
-build: # it runs your code, so it gets no protected variable
+build: # This job runs your code, so do not give it any protected variables.
   stage: build
   image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
   script:
-    - ci/build # leaves the release in dist/, and its test report and scan in evidence/
+    - ci/build # This must write the release to dist/, and test reports and scan results to evidence/.
   artifacts:
     paths: [dist, evidence]
     expire_in: 30 days
 
-.asks: # it runs no code of the repository
+.asks: # This job runs no code from the repository.
   stage: ask
   image:
     name: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
@@ -25,7 +25,7 @@ build: # it runs your code, so it gets no protected variable
     GIT_STRATEGY: empty
     COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
 
-audience: # GitLab makes a job's token before the job starts, so an earlier one says for what
+audience: # GitLab creates a job's token before the job starts, so this earlier job computes the token's audience.
   extends: .asks
   needs: [build]
   script:
@@ -38,7 +38,7 @@ audience: # GitLab makes a job's token before the job starts, so an earlier one 
 ask:
   extends: .asks
   needs: [build, audience]
-  timeout: 5 minutes # the token ends with it
+  timeout: 5 minutes # The token expires after this timeout.
   id_tokens:
     QUORUMSEAL_TOKEN:
       aud: $ASK

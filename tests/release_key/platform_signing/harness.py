@@ -83,8 +83,8 @@ class SigningHarness:
 @contextmanager
 def open_workshop(**environment: str) -> Iterator[SigningHarness]:
     """Yield an empty workspace, and stop any gpg-agent that was started in it."""
-    # By this mark the gate finds what was left running.
-    mark = {name: value for name, value in os.environ.items() if name == "QUORUMSEAL_GATE"}
+    # .ci/run uses this variable to find processes that were left running.
+    mark = {name: value for name, value in os.environ.items() if name == "QUORUMSEAL_CI_RUN"}
     with tempfile.TemporaryDirectory() as directory:  # short: gpg's socket has room for a hundred letters
         try:
             yield SigningHarness(Path(directory), mark | environment)

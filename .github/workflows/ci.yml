@@ -1,6 +1,6 @@
-# What must pass before anything lands.
+# Runs all tests and checks. They must pass before a change is merged.
 # This workflow has never run at GitHub; it only passes actionlint. After its first green run, delete this line.
-name: gate
+name: ci
 on:
   push:
     branches: [main]
@@ -9,11 +9,11 @@ permissions:
   contents: read
 
 jobs:
-  gate:
+  ci:
     runs-on: ubuntu-latest
     container:
-      image: python:3.11-bookworm # .ci/run installs Debian 12's packages, as root
-      options: --init # reaps the daemons that tests have stopped
+      image: python:3.11-bookworm # .ci/run installs Debian 12 packages as root.
+      options: --init # An init process reaps the daemons that the tests have stopped.
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -23,5 +23,5 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
-      - run: chown -R root . # git refuses a checkout of another user's
+      - run: chown -R root . # Git refuses to work in a checkout that another user owns.
       - run: .ci/run
