@@ -103,7 +103,7 @@ CASES: Final[Table] = {
             BUNDLE, drop("entries.1")
         ),
         "Two entries have changed places": RELEASED.edit(
-            BUNDLE, alter("entries", lambda each: [each[0], each[2], each[1], each[3]])
+            BUNDLE, alter("entries", lambda entries: [entries[0], entries[2], entries[1], entries[3]])
         ),
         "An approval stands twice": APPROVED.approve("alice").commit(),
         "An approval is of another request": _approved(put("predicate.request", ELSEWHERE)),

@@ -119,7 +119,7 @@ CASES: Final[Table] = {
         "The bundle's notes are null": _bundle(put("notes", None)),
         "The bundle's notes are a text": _bundle(put("notes", "text")),
         "The bundle has no root": _bundle(put("roots", [])),
-        "The bundle has one entry": _bundle(alter("entries", lambda each: each[:1])),
+        "The bundle has one entry": _bundle(alter("entries", lambda entries: entries[:1])),
         "The bundle has no proof": _bundle(put("proofs", [])),
         "The bundle has 33 proofs": _bundle(alter("proofs", lambda one: one * 33)),
         "A proof's index is negative": _bundle(put("proofs.0.index", -1)),

@@ -27,7 +27,7 @@ from tests.inspect.archives import entry
 
 _COMPARE: Final = (str(Path(sys.executable).with_name("quorumseal")), "compare", "old.tgz", "new.tgz")
 _ANSWERED: Final = frozenset({0, 3})
-_READ_WHOLE: Final = re.compile(r" changed, 0 new, 0 gone|\A\? old.tgz to new.tgz: (?!0)")
+_READ_WHOLE: Final = re.compile(r" changed, 0 added, 0 removed|\A\? old.tgz to new.tgz: (?!0)")
 _CHANGED_ONE_IN: Final = 100
 _SAMPLE_SECONDS: Final = 0.005
 

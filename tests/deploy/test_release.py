@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 # In place of the build, a program that says what it would have been given.
 ENVIRONMENT = f"#!/bin/sh\nmkdir -p .venv/bin && ln -s '{sys.executable}' .venv/bin/python\n"
 FILES = """import pathlib, sys
-seen = [(each.name, each.read_bytes(), oct(each.stat().st_mode)) for each in pathlib.Path().glob("*.txt")]
+seen = [(path.name, path.read_bytes(), oct(path.stat().st_mode)) for path in pathlib.Path().glob("*.txt")]
 pathlib.Path(sys.argv[1]).mkdir()
 pathlib.Path(sys.argv[1], "SHA256SUMS").write_text(repr(seen))
 """
@@ -113,4 +113,5 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
 @pytest.mark.slow
 def test_the_projects_own_policy_needs_the_rebuilder(team: ProcessOrg) -> None:
     team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
-    assert "needs 2 of maintainers and 1 of rebuilders" in team.run("alice", "policy check policy.toml").text
+    summary = team.run("alice", "policy check policy.toml").text
+    assert "Requires 2 approvals from maintainers and 1 approval from rebuilders" in summary
