@@ -12,8 +12,6 @@ from scripts.expectations import expect
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 _PROJECT: Final = Path(__file__).parents[2]
-LAST_OF_VERSION_1: Final = "57cf5fdc"
-"""The last commit whose database has version 1."""
 
 
 class _MixedTeam(ProcessOrg):
@@ -44,7 +42,7 @@ def unpack_commit(commit: str, directory: Path) -> Path:
 
 def main() -> None:
     parser = ArgumentParser(prog="scripts/measure older", description=__doc__)
-    parser.add_argument("commit", nargs="?", default=LAST_OF_VERSION_1, help="default: %(default)s")
+    parser.add_argument("commit", help="the earlier commit, such as the tag of the previous release")
     commit = parser.parse_args().commit
     with tempfile.TemporaryDirectory() as scratch:
         start = unpack_commit(commit, Path(scratch, "older")) / "quorumseal/__main__.py"

@@ -24,10 +24,12 @@ from sqlalchemy import inspect
 
 from coordinator.storage.engines import Engines
 from scripts.expectations import expect
-from scripts.measurements.older import LAST_OF_VERSION_1, adapt_command, has_old_names, unpack_commit
+from scripts.measurements.older import adapt_command, has_old_names, unpack_commit
 from tests.harness.postgresql import empty_database
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 
+_LAST_OF_VERSION_1: Final = "57cf5fdc"
+"""The last commit whose database schema has version 1."""
 _KINDS: Final = ("SQLite", "PostgreSQL")
 _DIRECTORY: Final = "quorumseal-coordinator"
 # Runs the unmodified program, but kills it after the Nth SQL statement that changes the real database.
@@ -53,7 +55,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure upgrade", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="kill the upgrade after each statement in turn")
     parser.add_argument("--only", choices=_KINDS, help="test only this database")
-    parser.add_argument("--commit", default=LAST_OF_VERSION_1, help="the older commit, from the Git history.")
+    parser.add_argument("--commit", default=_LAST_OF_VERSION_1, help="the older commit in the Git history.")
     arguments = parser.parse_args()
     with TemporaryDirectory() as scratch:
         older = unpack_commit(arguments.commit, Path(scratch, "older"))
