@@ -9,18 +9,16 @@ because starting pytest would take longer than testing most mutants.
 
 import argparse
 import ast
-import inspect
 import os
 import random
 import signal
 import sys
 from collections import Counter
-from contextlib import nullcontext
 from enum import IntEnum
 from importlib import import_module
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
-from types import CodeType, SimpleNamespace
+from types import CodeType
 from typing import Final
 from unittest.mock import patch
 
@@ -47,6 +45,18 @@ class MutantResult(IntEnum):
     TIMED_OUT = -signal.SIGPROF
 
 
+def _parametrized_arguments(test: object) -> list[dict[str, object]]:
+    """Return the keyword arguments of each call that pytest would make for the ``parametrize`` markers."""
+    calls: list[dict[str, object]] = [{}]
+    for marker in getattr(test, "pytestmark", ()):
+        if marker.name == "parametrize":
+            names, rows = marker.args
+            if isinstance(names, str):
+                names, rows = [names], [[value] for value in rows]
+            calls = [call | dict(zip(names, row, strict=True)) for call in calls for row in rows]
+    return calls
+
+
 def run_tests(module: Path) -> MutantResult:
     """Run the kernel's tests until one fails, starting with the tests of the mutated module."""
     files = sorted(PROJECT.glob("tests/kernel/test_*.py"))
@@ -56,9 +66,9 @@ def run_tests(module: Path) -> MutantResult:
         except Exception:
             return MutantResult.FAILED_AT_IMPORT
         for test in (function for name, function in tests.items() if name.startswith("test_")):
-            is_table = "subtests" in inspect.signature(test).parameters
             try:
-                test(SimpleNamespace(test=nullcontext)) if is_table else test()
+                for arguments in _parametrized_arguments(test):
+                    test(**arguments)
             except (AssertionError, QuorumsealError, pytest.fail.Exception):
                 return MutantResult.KILLED
             except Exception:
