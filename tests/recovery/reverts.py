@@ -116,7 +116,7 @@ def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
             if ceremony_state.is_interrupted or not ceremony_state.ending
         ]
 
-    patch.setattr(renewal, "_since_last_ending", since_last_ending)
+    patch.setattr(renewal, "_since_last_end", since_last_ending)
 
 
 REVERTS: Final[dict[str, Revert]] = {

@@ -74,6 +74,12 @@ def test_a_vulnerability_that_is_put_back_violates_its_invariant(
     assert violation.value.invariant is invariant
 
 
+@pytest.mark.parametrize("name", reverts.REVERTS)
+def test_a_revert_replaces_only_names_that_exist(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise, only a deep run would notice that a renamed function has broken a revert."""
+    reverts.REVERTS[name](monkeypatch)
+
+
 def test_every_invariant_and_every_revert_has_a_detection() -> None:
     assert {invariant for _, _, invariant in DETECTIONS} == set(Invariant)
     assert {revert for revert, _, _ in DETECTIONS} == set(reverts.REVERTS.values())
