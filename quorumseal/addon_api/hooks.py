@@ -106,7 +106,7 @@ class PasskeyInviter(Protocol):
 
 
 class JobRequester(Protocol):
-    """Implements ``quorumseal request --as-job`` and ``--print-audience``."""
+    """Requests a release as a CI job (``request --as-job``), or prints the audience for the job's token."""
 
     def request_as_job(
         self,

@@ -28,7 +28,7 @@ class ImageQuery(JsonObject):
 
     address: str
     name: str | None = None
-    """The image's artifact name in the release request. If it is None, the worker derives a name."""
+    """The image's artifact name in the release request, or None to have the image lookup derive a name."""
     before: str | None = None
     """The digest of the image in the previous release, for comparison."""
     fetch: tuple[str, ...] | None = None
@@ -36,7 +36,7 @@ class ImageQuery(JsonObject):
 
 
 class ImageQueries(Document):
-    """The request that the image worker reads from its standard input."""
+    """The request that the child process for image lookups reads from its standard input."""
 
     TYPE = "https://quorumseal.dev/wanted-images/v1"
 
@@ -44,7 +44,7 @@ class ImageQueries(Document):
 
 
 class ImageLookupFailure(JsonObject):
-    """The error that prevented the worker from describing an image."""
+    """The error that prevented the child process from looking up a container image."""
 
     code: str
     reason: str

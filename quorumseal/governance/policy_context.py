@@ -109,7 +109,7 @@ class PolicyContext(Frozen):
     commit_times: CommitTimes
 
     def head_before(self, theft: datetime, stolen: Set[str]) -> str:
-        """Return the ``good_until`` value for stolen keys: the last head that provably predates the theft."""
+        """Return ``good_until`` for stolen keys: the hash of the outcomes that provably predate the theft."""
         distrusted = {*stolen, *(key.id for key in self.state.policy.revoked_keys)}
         earlier = self.commit_times.commits_before(theft, distrusted)
         counts = (count for count, outcome in enumerate(self.outcomes, 1) if outcome.commit in earlier)

@@ -63,7 +63,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     Args:
         ceremony: A ceremony whose signatures have been verified.
         policy: The ceremony's own policy, or a later policy to recount it under.
-        void: The IDs of keys whose requests and approvals do not count. Their rejections still count.
+        void: The IDs of keys whose requests and approvals do not count. Rejections by these keys still count.
     """
     request = ceremony.request
     rule = policy.find_rule(request.action, request.product)

@@ -3,7 +3,8 @@
 
 These rules cover what only a reader of the whole log can know: that a commit includes every decision that was
 logged in its ceremony, that a request is not reopened to escape a veto, and that a status entry reflects all
-outcomes. The coordinator and the audit run the same checks. Verifying a release does not need this module.
+outcomes. Witnesses, the coordinator, and the audit all run these checks, but a consumer who verifies a
+release does not.
 """
 
 from collections.abc import Mapping
@@ -125,7 +126,7 @@ def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
 
 
 def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
-    """Start a new log (W5). The policy's ``seen`` head authenticates the inherited outcomes."""
+    """Start a new log (W5). The hash in the policy's ``seen`` field authenticates the inherited outcomes."""
     heads = heads_of(inherited)
     require(policy.seen == heads[-1], "log.outcomes")
     _check_good_until(policy, heads)
@@ -142,9 +143,9 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
 
 
 def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
-    """Require each revoked key's ``good_until`` to be a head of this log's outcomes.
+    """Require each revoked key's ``good_until`` to be the hash of a prefix of this log's list of outcomes.
 
-    Given any other head, verifiers would treat the key as revoked for every release that it ever approved.
+    Given any other hash, verifiers would treat the key as revoked for every release that it ever approved.
     """
     require({key.good_until for key in policy.revoked_keys} <= set(heads), "log.outcomes")
 

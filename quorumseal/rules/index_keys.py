@@ -65,7 +65,7 @@ def revocations(product: str | None = None) -> str:
 
 
 def head(digest: str) -> str:
-    """Return the key for the commit entry after which the list of outcomes had this head."""
+    """Return the key for the commit entry after which the list of outcomes had this head (hash)."""
     return f"head {digest}"
 
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads and writes transfer files, which carry log entries and signed statements without a network.
 
-Transfer files are used to exchange data with an air-gapped signer, to export the log for an auditor, and to
-restore a coordinator. Each line is one JSON item, so a log of any length can be read with little memory.
-This module does not import gRPC.
+Transfer files are used to exchange data with an air-gapped signer, and to export an agent's copy of the log,
+either for an auditor or for a coordinator that has lost log entries. Each line is one JSON item, so a log of
+any length can be read with little memory. This module does not import gRPC.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
