@@ -55,7 +55,7 @@ def _is_initial_setup(agent: Agent) -> bool:
 
 
 def write_log_export(agent: Agent, path: str) -> None:
-    """Write a log export, which is used by air-gapped signers, by auditors, and to restore a coordinator.
+    """Write a log export, for an air-gapped signer, an auditor, or a coordinator that has lost entries.
 
     If the replica cannot be updated, this function exports its current contents, and the agent records the
     error as described in ``Agent.sync_if_possible``.

@@ -3,8 +3,8 @@
 
 ``head`` loads and advances the log head, which is the latest state together with its signed checkpoint. It
 also stores the Merkle tree and builds inclusion proofs from it. ``reader`` serves entries to agents in pages.
-An organization can replace its log with a new log, for example after a loss. The entries of all of its logs
-share one table, and each log records the position of its first entry.
+An organization can replace its log with a new log, for example after entries were lost. The entries of all of
+its logs share one table, and each log records the position of its first entry.
 
 A database that was restored from an old backup must never be extended, because the coordinator would sign a
 second history. ``rollback_detector`` prevents that, with the help of a file outside the database, the

@@ -146,14 +146,14 @@ class RollbackDetector:
         self._watched_location: str | None = None
         """The database's last known location, if it was complete and synchronously replicated there."""
         self._examined_proofs: Mapping[str, bytes] = {}
-        """The checkpoints that coordinators had stored as proof of a loss, as of the last ``examine``."""
+        """The checkpoints that were stored as proof of lost log entries, as of the last ``examine``."""
         self._witness_reports: dict[str, tuple[str | None, int]] = {}
         """The origin and log size that each witness reported, by key ID, until they are stored."""
         self._unsaved: dict[str, bytes] = {}
 
     @property
     def error(self) -> UserFacingError | None:
-        """The reason that appending is forbidden: either a proven loss, or the wait for witnesses."""
+        """The reason that appending is forbidden: log entries were lost, or witnesses have yet to report."""
         return self.loss or self._waiting
 
     @property
@@ -183,7 +183,7 @@ class RollbackDetector:
         self._waiting = _find_wait(transaction, head)
 
     def record_failover_result(self, transaction: Transaction, head: LogHead | None) -> None:
-        """After ``examine``, record in the database either a lossless failover or the proof of a loss."""
+        """After ``examine``, store either the fact that a failover lost no entries, or proof that it did."""
         if self._lost is None and self._has_moved and self._watched_location is not None:
             remember_promotion(transaction.connection, self._watched_location)
             self._has_moved = has_moved(transaction.connection)
@@ -192,7 +192,7 @@ class RollbackDetector:
             self.share_loss(transaction, head)
 
     def share_loss(self, transaction: Transaction, head: LogHead | None) -> None:
-        """After ``examine``, store any proof of a loss, so that standbys that know less also stop."""
+        """After ``examine``, store any proof of lost log entries, so that standbys also stop appending."""
         if self._lost is not None and head is not None:
             for known in filter(None, (self.mark.reached, self._watched_checkpoint)):
                 if known.origin == head.log.origin and not has_checkpoint(transaction, head, known):
@@ -206,7 +206,11 @@ class RollbackDetector:
             self._watched_checkpoint = head.state.checkpoint
 
     def settle(self, transaction: Transaction, head: LogHead | None) -> None:
-        """Before each batch, check for new proof of a loss, and end the wait if all witnesses reported."""
+        """Before each batch of writes, check for new proof that the database has lost log entries.
+
+        If appending was paused because the database's location changed, this method also ends the pause once
+        all awaited witnesses have reported how far they had read.
+        """
         if transaction.kv_items(_OBSERVED_KIND) != self._examined_proofs:
             self.examine(transaction, head)
         self._behind_status = _find_status_mismatch(transaction)
@@ -264,7 +268,7 @@ class RollbackDetector:
             raise loss
 
     def _store_witness_reports(self, transaction: Transaction, head: LogHead | None) -> None:
-        """Store the witnesses' reports, so that a standby can continue the wait and ``restore`` sees it."""
+        """Store how far each witness had read, so that standbys and ``restore`` know who has reported."""
         while self._witness_reports and head is not None:
             key_id, (origin, size) = self._witness_reports.popitem()
             log = head.find_log(origin or head.log.origin)
@@ -294,7 +298,7 @@ def list_awaited(transaction: Transaction, head: LogHead | None) -> list[str]:
 
 
 def excuse_witness(transaction: Transaction, name: str) -> None:
-    """Stop waiting for this witness. This does not apply to the wait after any later restore."""
+    """Stop waiting for this witness to report how far it had read, until the next restore."""
     transaction.kv_put(EXCUSED, name, read_location(transaction.connection).encode())
 
 

@@ -213,7 +213,7 @@ class _DatabaseRead(Frozen):
     announced: LogHead | None = None
     """The writer's head at the time of the read.
 
-    It can be older than ``stored``, but its successor is not.
+    This head can be older than ``stored``, but the writer's next head cannot.
     """
 
 

@@ -48,7 +48,7 @@ def invite_all(
 def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]) -> dict[str, Invitation]:
     """Return invitations that only give members the coordinator's address.
 
-    Their secrets are not registered in the database, so they cannot be used to enroll.
+    The secrets in these invitations are not registered in the database, so they cannot be used to enroll.
     """
     fingerprint = _fingerprint(settings)
     return {

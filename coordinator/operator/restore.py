@@ -63,7 +63,7 @@ class RestoreResult(Frozen):
 
 
 def find_organization(files: Sequence[Path]) -> str:
-    """Return the organization that the files claim to belong to. They can include at most one backup."""
+    """Return the organization that the files claim to belong to. The files can include at most one backup."""
     organisation, *others = dict.fromkeys(map(_organization_of, files))
     if others:
         reason = f"These files belong to different organizations: {organisation} and {others[0]}"
@@ -100,7 +100,10 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
 
 
 def continue_without(storage: Storage, names: Sequence[str]) -> None:
-    """Stop waiting for these witnesses. Fail without any change if one of them is not being waited for."""
+    """Stop waiting for these witnesses to report, after a restore, how much of the log they had read.
+
+    If the coordinator is not waiting for one of the named witnesses, this function fails and changes nothing.
+    """
     with storage.writing() as transaction:
         awaited = list_awaited(transaction, load_head(transaction))
         for name in names:
@@ -159,7 +162,7 @@ def _showing_progress(copy: Path, total: int) -> Iterator[Item]:
 
 
 def is_status_file(file: Path) -> bool:
-    """Return whether the file's name suggests a status file. Its contents are verified later."""
+    """Return whether the file's name suggests a status file. The file's contents are verified later."""
     return file.suffix == ".json"
 
 

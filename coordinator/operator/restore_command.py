@@ -219,7 +219,8 @@ def _begin_in_place(
 ) -> tuple[CoordinatorSettings, RestoreResult]:
     """Restore the files and propose a new log, in an existing data directory.
 
-    The high-water mark is kept, so it still protects the old log until the administrators accept the loss.
+    The high-water mark is kept, so it still protects the old log until the administrators accept that log
+    entries were lost.
     """
     check_stopped(settings)
     restored = _restore_in_place(settings, files, has_key=False)

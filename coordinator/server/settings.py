@@ -152,7 +152,10 @@ class CoordinatorSettings(Frozen):
     max_calls: int | None
 
     def source_of(self, log_key: str) -> str:
-        """Resolve a ``log_key`` value against the data directory. An ssh-agent source stays unchanged."""
+        """Resolve a relative path in a ``log_key`` setting against the data directory.
+
+        A setting that names a key in the ssh-agent contains no path, so it stays unchanged.
+        """
         return resolve_source(log_key, self.directory.path)
 
     def is_missing(self, log_key: str) -> bool:

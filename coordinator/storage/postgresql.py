@@ -44,7 +44,7 @@ WRITE_TIMEOUTS: Final = {
     "idle_in_transaction_session_timeout": MAX_SILENCE_SECONDS,
     "tcp_user_timeout": MAX_SILENCE_SECONDS,
 }
-"""Timeouts for write transactions, in seconds. They keep a frozen client from blocking other clients."""
+"""Timeouts for write transactions, in seconds, which keep a frozen client from blocking other clients."""
 _IS_SYNCHRONOUS: Final = """
     SELECT current_setting('synchronous_standby_names') <> ''
     AND current_setting('synchronous_commit') NOT IN ('off', 'local')"""

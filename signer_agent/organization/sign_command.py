@@ -161,7 +161,10 @@ def _can_offer(proposal: Proposal, context: PolicyContext, options: PolicyEditOp
 
 
 def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Proposal:
-    """Return the proposal that is waiting for the user's signature. Fail if there are several."""
+    """Return the proposal that is waiting for the user's signature, or else the last one in ``sound``.
+
+    Raises an error if several proposals are waiting for the user.
+    """
     name, state = agent.settings.name, context.state
     waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal hold``, which requests the temporary suspension of a release."""
+"""Implements ``quorumseal hold``, which requests that a release temporarily fail verification."""
 
 from typing import Final
 
