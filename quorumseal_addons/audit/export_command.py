@@ -183,7 +183,10 @@ _RETRY_SECONDS: Final = 2
 
 
 def follow_log(host: AgentHost, position: int) -> None:
-    """Print entries until interrupted. Retry while the coordinator is unreachable, and raise other errors."""
+    """Print entries until interrupted.
+
+    Printing is retried while the coordinator is unreachable, and any other error is raised.
+    """
     wait, is_unreachable = 0, False
     while True:
         try:

@@ -131,7 +131,7 @@ def _try_sync(host: AgentHost) -> QuorumsealError | None:
     """Update the agent's replica, and return the error if that fails.
 
     An outdated replica is still audited, because it may contain proof of the coordinator's misbehavior. The
-    error is raised only if the replica cannot be read either.
+    error from the update is raised only if the local replica of the log cannot be read either.
     """
     try:
         with host.log():

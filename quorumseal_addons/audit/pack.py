@@ -2,10 +2,10 @@
 """Writes and verifies audit packs.
 
 An audit pack is a directory that contains the whole log and the reports for one period. The pack itself is
-not signed. Instead, its files are a deterministic function of its log, its attachments, and its manifest, so
-a pack is verified by regenerating it and comparing every byte.
+not signed. A pack's files are a deterministic function of its log, its attachments, and its manifest, so a
+pack is verified by regenerating it and comparing every byte.
 
-If the dashboard add-on is installed to render them, the pack also contains static web pages.
+The pack also contains static web pages if the dashboard add-on, which renders the pages, is installed.
 """
 
 import hashlib
@@ -161,8 +161,8 @@ def write_pack(
 ) -> AuditSummary:
     """Write an audit pack into an empty directory, and return its summary.
 
-    No queries may have been run on ``audit`` before. Otherwise, the pack would include the attachments that
-    those queries used, and it could not be reproduced.
+    The caller must not have run any queries on ``audit``, because the pack would then include the attachments
+    that those queries used, and could not be reproduced.
     """
     results = run_exception_queries(audit)
     summary = summarize(audit, results)

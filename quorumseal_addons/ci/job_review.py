@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The checks that an approver's agent runs on a request that the coordinator signed for a CI job.
 
-A compromised coordinator could sign any request in a job's name. These checks accept a request only if the CI
+A compromised coordinator could sign any request in a job's name. The agent accepts a request only if the CI
 provider's token covers the release that the request describes.
 """
 
@@ -24,7 +24,8 @@ def check_job(
 ) -> Finding:
     """Verify the job's token against the request, and return a finding that says what the token proves.
 
-    The finding's only quote is ``commit HASH``. The agent compares that commit with the build provenance.
+    The finding's only quote is ``commit HASH``. The agent compares the quoted Git commit with the build
+    provenance.
 
     Args:
         request: The release request that the coordinator signed for the job.

@@ -3,8 +3,8 @@
 
 The coordinator also resumes the release requests of CI jobs that a policy change has interrupted. A job has
 no key and has usually finished, so it cannot run ``request --reapprove``. The coordinator repeats the request
-with the job's original token instead. Approvers do not need to trust the coordinator for this, because each
-agent checks that token again under the new policy.
+with the job's original token instead. Approvers do not need to trust a repeated request, because each agent
+checks the job's token again under the new policy.
 """
 
 import asyncio
@@ -72,7 +72,7 @@ class JobResumer:
         self._position = 0
 
     def follow(self, stop: threading.Event) -> None:
-        """Resume interrupted requests until ``stop`` is set. After a failure, report it and retry later."""
+        """Resume interrupted requests until ``stop`` is set. Failures are reported and retried."""
         while not stop.is_set():
             with reporting(self._host, "ci", "interrupted requests"):
                 self.work(wait_seconds=WAIT_SECONDS)
@@ -165,7 +165,11 @@ class OidcAdmission:
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
 
     async def _fetch_keys(self, issuer: str) -> IssuerKeys:
-        """Return an issuer's keys. Callers share one fetch, even a failed one, and block no thread."""
+        """Return an issuer's keys.
+
+        Concurrent callers share the result of one download, even if it fails, and wait without blocking a
+        thread.
+        """
         at = self._host.now()
         if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
             self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))

@@ -2,8 +2,8 @@
 """Verifies the OpenID Connect (OIDC) token with which a CI job requests a release.
 
 The coordinator and every approver's agent run these checks. The token's claims must name the repository,
-workflow, and tag that the policy allows. Its audience must be a hash of the request, so a stolen token cannot
-be used to request other files.
+workflow, and tag that the policy allows. The token's audience (``aud``) claim must be a hash of the request,
+so a stolen token cannot be used to request other files.
 
 PyJWT verifies the signature. This module checks the claims itself, because a token must have been valid when
 the request was logged, which can be days before an approver sees it.
@@ -70,7 +70,10 @@ class VerifiedTagPush(Frozen):
 
 
 def find_job(settings: PolicySettings, product: str) -> TrustedCiJob:
-    """Return the CI job that the policy trusts to request a product. Raise an error if there is none."""
+    """Return the CI job that the policy trusts to request a product.
+
+    An error is raised if the policy trusts no CI job for the product.
+    """
     if (job := settings.job_of(product)) is None:
         raise _error("product", f"The policy does not allow any job to request {product}")
     return job

@@ -2,8 +2,8 @@
 """A read-only web dashboard for people who do not run an agent, and a page for approving on a phone.
 
 The dashboard shows releases, people, rules, and audit exceptions, all derived from the log and its
-attachments. It does not authenticate visitors, so it must listen on a loopback address or run behind a
-proxy that does.
+attachments. The dashboard does not authenticate visitors, so it must listen on a loopback address or run
+behind an authenticating proxy.
 
 The coordinator starts ``service``, which reads the ``[dashboard]`` table through ``settings``. The ``web``
 package handles HTTP requests. ``views`` converts release records into the values that the templates

@@ -2,7 +2,8 @@
 """Renders the dashboard's Jinja templates.
 
 Every value is treated as untrusted: hidden characters are made visible, long text is truncated, and HTML is
-escaped. This prevents cross-site scripting (XSS), and spoofing with invisible or bidirectional characters.
+escaped. Sanitizing every value prevents cross-site scripting (XSS), and spoofing with invisible or
+bidirectional characters.
 """
 
 from datetime import datetime, timedelta
@@ -31,7 +32,10 @@ class PageLayout(Frozen):
     is_demo: bool
     at: datetime
     size: int | None
-    """The log's size, which the page's script polls to detect changes. It is None in an audit pack."""
+    """The log's size, which the page's script polls to detect changes.
+
+    The size is None in an audit pack.
+    """
     shows_quotes: bool
     """Whether findings are shown with their excerpts from files and reports."""
 

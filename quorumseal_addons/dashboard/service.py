@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator service that runs the dashboard. It imports the web server only if that is configured."""
+"""The coordinator service that runs the dashboard.
+
+The web server is imported only if the dashboard is configured.
+"""
 
 import logging
 import threading

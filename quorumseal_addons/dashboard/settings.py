@@ -24,9 +24,12 @@ class DashboardSettings(Frozen):
     listen: str = DEFAULT_LISTEN
     """Either ``HOST:PORT`` or the path of a Unix socket."""
     url: str = ""
-    """The URL that browsers use, without a path. It is empty if there is no proxy."""
+    """The URL that browsers use, without a path, or an empty string if there is no proxy."""
     behind_sign_in: bool = False
-    """Whether the proxy requires a sign-in. If not, excerpts are hidden, as they can reveal security bugs."""
+    """Whether the proxy requires a sign-in.
+
+    Without a sign-in, excerpts from files are hidden, because they can reveal security bugs.
+    """
     approval_page: str = ""
     """The origin of the page on which people approve with a passkey, or an empty string if there is none."""
 

@@ -37,7 +37,7 @@ release key. Signers can omit --trust, because their agent has the policy.
   quorumseal export policy cosign widget --to approved.sh --trust trust.json"""
 
 _RELEASE_KEY_TOOLS: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
-"""These tools cannot count a quorum. They require the release key, and check the signed image name."""
+"""The tools that cannot count a quorum, and instead check the release key and the signed image name."""
 
 
 class Options(AgentOptions):

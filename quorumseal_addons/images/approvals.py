@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Extracts a release's individual approvals for third-party tools such as cosign.
 
-Those tools verify signatures against public keys. They never learn that a release has been revoked.
+Third-party tools only verify signatures against public keys, so they never learn that a release has been
+revoked.
 """
 
 from collections.abc import Iterable

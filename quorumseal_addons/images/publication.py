@@ -2,7 +2,8 @@
 """Attaches bundles, approvals, and signatures to released images, for as long as the release is valid.
 
 One exporter handles the bundle and the approvals, and a second exporter handles the release key's signatures.
-They are separate because the release key may sign days later, or be replaced while the approvals stay valid.
+The two exporters are separate because the release key may sign days later, or be replaced while the approvals
+stay valid.
 """
 
 import json
@@ -159,8 +160,9 @@ class RegistryExporter:
     def _wait_for_signatures(self, ceremony: CeremonyState, keys: Sequence[Key]) -> dict[str, _SignedImage]:
         """Return the release key's published image signatures by image URI, waiting briefly if necessary.
 
-        An available key signs within moments, so only the first attempt waits. Signatures from a key that the
-        policy no longer lists may still be published, and are ignored.
+        An available release key signs within moments, so only the first attempt to publish waits for
+        signatures. Signatures from a key that the policy no longer lists may still be published, and are
+        ignored.
         """
         end = time.monotonic() + (
             0 if ceremony.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS
@@ -183,8 +185,9 @@ class RegistryExporter:
     def _withdraw(self, annotation: str, ceremony: CeremonyState) -> None:
         """Remove everything that one exporter attached for a release.
 
-        All removals are attempted before the first error is raised. Otherwise, a registry that is unreachable
-        or forbids deletion would prevent the remaining attachments from being withdrawn.
+        All removals are attempted before the first error is raised. If the first error ended the work, a
+        registry that is unreachable or forbids deletion would prevent the remaining attachments from being
+        withdrawn.
         """
         marker, failures = {annotation: ceremony.request.digest}, []
         with self._write_lock:

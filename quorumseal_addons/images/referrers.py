@@ -2,8 +2,8 @@
 """Reads and writes attachments, which are files that a registry stores with an image (OCI 1.1 referrers).
 
 If a registry has no referrers API, the list of attachments is kept in an image index under a fallback tag.
-Updating that index is a read-modify-write operation. Concurrent updates would lose entries, so the caller
-must be the only writer.
+Updating the fallback index is a read-modify-write operation. Concurrent updates would lose entries, so the
+caller must be the only writer.
 """
 
 import json

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client for OCI registries (distribution specification 1.1).
 
-The registry is not trusted. Content that is requested by digest is checked against that digest. Redirects
+The registry is not trusted. Content that is requested by digest is checked against that digest.  Redirects
 are restricted to prevent server-side request forgery (SSRF), and do not forward credentials to other hosts.
 
-The client also refuses to contact certain IP addresses. An attacker who controls a registry's DNS name or its
-redirects could otherwise reach services on this computer, or a cloud metadata endpoint.
+The client also refuses to contact link-local, multicast, and local IP addresses, because an attacker who
+controls a registry's DNS name or its redirects could use those addresses to reach services on this computer,
+or a cloud metadata endpoint.
 """
 
 import hashlib
@@ -60,8 +61,11 @@ _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
 _MAX_REDIRECTS: Final = 5
 _MAX_PAGES: Final = 100
 MAX_LIST_BYTES: Final = 16 << 20
-"""The size limit for a referrers list. It is large enough that a single attachment with the longest
-annotations that a registry accepts cannot prevent the other attachments from being read."""
+"""The size limit for a referrers list.
+
+The limit is large enough that a single attachment with the longest annotations that a registry accepts cannot
+prevent the other attachments from being read.
+"""
 
 
 class FetchedManifest(Frozen):
@@ -327,9 +331,9 @@ class Repository:
     def _check_address(self, server: HttpUrl, ip: str) -> None:
         """Check an IP address before connecting to the registry or to a server that the registry names.
 
-        To prevent SSRF, link-local and multicast addresses are rejected. So are this computer's own
-        addresses, unless the reference names a loopback host such as ``localhost``. If there is an allowlist,
-        any other internal server except the registry itself must be on that list.
+        To prevent SSRF, link-local and multicast addresses are rejected. This computer's own addresses are
+        also rejected, unless the image reference names a loopback host such as ``localhost``. If there is an
+        allowlist, every internal server other than the registry itself must be on the allowlist.
         """
         if is_forbidden(ip) and not (self._local and is_own_address(ip)):
             raise HttpRequestError(f"the host resolves to {ip}, a local, link-local, or multicast address")

@@ -99,8 +99,9 @@ def _match(
 ) -> tuple[RequestedImage, Subject]:
     """Return the approved image and the subject that have ``digest``.
 
-    Unless ``renamed`` is set, the repository name and tag must also match. This prevents an attacker from
-    serving one approved image under the name of another, or an old image under a newer version's tag.
+    Unless ``renamed`` is set, the repository name and tag must also match. Checking the name and the tag
+    prevents an attacker from serving one approved image under the name of another, or an old image under a
+    newer version's tag.
     """
     release = f"{request.product} {request.version}"
     images = [(image, found) for image in images_in(request.artifacts) if (found := find_reference(image))]
@@ -124,7 +125,8 @@ def _last_part(reference: ImageReference) -> str:
 def _similarity(requested: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
     """Return a sort key that ranks how closely a reference matches an approved reference.
 
-    As in rule A, the longest matching path suffix wins, because a mirror adds its own prefix.
+    As in the specification's rules for matching artifacts (A), the longest matching path suffix wins, because
+    a mirror adds its own prefix.
     """
     is_suffix = f"/{requested.repository}".endswith(f"/{approved.repository}")
     is_same_repository = requested.repository_address == approved.repository_address

@@ -9,34 +9,35 @@ Theory of operation
 
 An approver cannot read a whole release, but can usually read what changed. Most supply-chain attacks add
 something that the previous release did not have, such as an install script, a dependency, or a line of
-obfuscated code. This package finds such additions and reports them as *findings*. A finding has a stable
+obfuscated code. This package finds what a release adds and reports them as *findings*. A finding has a stable
 code, a severity, one line of text, and quotes from the release. Critical findings and warnings must be
 accepted explicitly by the approver. The findings are signed together with the approver's decision.
 
-An inspection has three stages. First, the readers in ``formats`` turn each artifact into an *inventory*: the
-name, size, digest, and mode of every file, plus the text of the few files that tell an installer what to run
-or download. Second, ``contents`` compares that inventory with the inventory of the *baseline*, using the
-knowledge of npm, pip, Java, dpkg, and container runtimes in ``installers``. Third, the findings are merged so
-that each code appears once, which prevents a flood of trivial findings from displacing an important one.
-Separately, ``evidence`` evaluates the reports that the requester attached, and ``diff`` shows the changed
-lines if the approver asks for them.
+An inspection has three stages: reading the artifacts, comparing them, and merging the findings. First, the
+readers in ``formats`` turn each artifact into an *inventory*: the name, size, digest, and mode of every file,
+plus the text of the few files that tell an installer what to run or download. Second, ``contents`` compares
+that inventory with the inventory of the *baseline*, using the knowledge of npm, pip, Java, dpkg, and
+container runtimes in ``installers``. Third, the findings are merged so that each code appears once, which
+prevents a flood of trivial findings from displacing an important one. Separately, ``evidence`` evaluates the
+reports that the requester attached, and ``diff`` shows the changed lines if the approver asks for them.
 
 The baseline
 ------------
 
 The baseline is the most recent release that a full quorum approved and that is still valid, according to the
-agent's own replica of the log. Its files are identified by digest, and its inventory is always computed
-locally. An inventory from the coordinator or from a colleague could already list the attacker's install
-script, which would then not look new. If the baseline is unavailable, the release is compared with an empty
-inventory. An attacker who removes the baseline therefore causes more findings, not fewer (ADR 17).
+agent's own replica of the log. The baseline's files are identified by digest, and its inventory is always
+computed locally. An inventory from the coordinator or from a colleague could already list the attacker's
+install script, which would then not look new. If the baseline is unavailable, the release is compared with an
+empty inventory. An attacker who removes the baseline therefore causes more findings, not fewer (ADR 17).
 
 Parser differentials
 --------------------
 
 Approvers see our description of an artifact, but users get whatever their installer extracts from it. An
-attacker who can make the two differ can get hidden code approved. One principle therefore governs all
-readers: whatever an installer could act on is either shown to the approver or reported as a critical finding.
-The principle has three consequences (ADR 31).
+attacker who can make our description differ from the extracted files can get hidden code approved. One
+principle therefore governs all readers: whatever an installer could act on is either shown to the approver or
+reported as a critical finding. This principle leads to the following three rules for reading and comparing
+archives (ADR 31).
 
 * An archive must have exactly one interpretation. A reader accepts only the subset of a format on which
   installers agree, accounts for every byte, and raises ``AmbiguousArchiveError`` for everything else. It
@@ -53,11 +54,13 @@ An artifact may be crafted to exploit a parser or to exhaust time and memory, so
 process that has access to the signing key. For each review, the agent starts ``inspector`` as a child
 process. The inspector forks a sandboxed process for each artifact, for each comparison, and for the evidence
 (see ``sandbox`` and ADR 16). A sandboxed process has limits on time and memory and, on Linux, can make almost
-no system calls. If it is compromised, it can return false findings, but it cannot mark anything as verified.
+no system calls. A compromised sandboxed process can return false findings, but it cannot mark anything as
+verified.
 
-The sandbox has limits. A sandboxed process cannot import modules, so decoders must be loaded before the fork.
-The Sigstore library and the registry client run in the inspector itself, and so does the line-by-line
-comparison in the diff worker. Those processes have no key, but they are not sandboxed.
+The sandbox restricts how code can be written, and does not cover all of the inspection. A sandboxed process
+cannot import modules, so decoders must be loaded before the fork. The Sigstore library and the registry
+client run in the inspector itself, and the line-by-line comparison runs directly in the diff worker. The
+inspector and the diff worker have no key, but they are not sandboxed.
 
 Failures
 --------

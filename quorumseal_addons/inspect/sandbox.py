@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the code that parses untrusted files in a sandboxed child process.
 
-Parsers have bugs, and a malicious file may exploit one to take over the process that reads it. Inside the
-sandbox, such a process can still return a false result, but it cannot open files, reach the network, or start
-or kill other processes.
+Parsers have bugs, and a malicious file may exploit a bug to take over the process that reads the file. Inside
+the sandbox, a compromised process can still return a false result, but it cannot open files, reach the
+network, or start or kill other processes.
 
-The sandbox consists of resource limits and, on Linux, a seccomp filter. If it cannot be set up, files are
-still read in a separate process, and ``list_sandbox_findings`` tells the approver.
+The sandbox consists of resource limits and, on Linux, a seccomp filter. If the sandbox cannot be set up,
+files are still read in a separate process, and ``list_sandbox_findings`` tells the approver.
 """
 
 import ctypes

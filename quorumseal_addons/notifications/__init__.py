@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Notifies people about requests, releases, and policy changes by email, Slack, and signed webhooks.
 
-There is no message queue. Instead, ``request_events``, ``release_events``, and ``policy_events`` derive the
-notifications that currently apply from the log. ``notification`` defines what a notification contains, and
-schedules reminders during working hours.
+Notifications are not stored in a message queue. ``request_events``, ``release_events``, and ``policy_events``
+derive the notifications that currently apply from the log. ``notification`` defines what a notification
+contains, and schedules reminders during working hours.
 
 Each channel (see ``email_channel`` and ``webhooks``) has its own ``dispatcher``, which sends the
 notifications that it has not yet sent, and retries for up to a week. After an outage, people therefore

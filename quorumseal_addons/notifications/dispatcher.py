@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the log and sends the notifications that are due through one channel.
 
-The dispatcher works on topics, each of which is either the policy or one release. It derives a topic's
-current notifications and sends those that it has not sent before. Its position in the log and its record of
-sent notifications are stored in the database, so a restarted or standby coordinator can continue from there.
+The dispatcher works on topics, each of which is either the policy or one release. The dispatcher derives a
+topic's current notifications and sends the notifications that it has not sent before. The dispatcher's
+position in the log and its record of sent notifications are stored in the database, so a restarted or standby
+coordinator can continue from there.
 """
 
 import json
@@ -45,7 +46,10 @@ from quorumseal_addons.notifications.settings import ADD_ON, NotificationSetting
 MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
 RECHECK_INTERVAL: Final = timedelta(seconds=30)
 MAX_RETRY_DELAY: Final = timedelta(minutes=2)
-"""The maximum delay between retries. It is short because a veto window can be only a few minutes long."""
+"""The maximum delay between retries.
+
+The delay is short because a veto window can be only a few minutes long.
+"""
 _POLICY: Final = "the policy"
 _INITIAL_COMMITS: Final = 100
 """The number of recent commit entries in which a new channel looks for active holds and break-glass."""

@@ -32,7 +32,10 @@ class SmtpSecurity(StrEnum):
     STARTTLS = "starttls"
     TLS = "tls"
     PLAIN = "plain"
-    """No encryption. This is meant for a server on the same computer, and cannot be used with a password."""
+    """No encryption.
+
+    This mode is meant for a server on the same computer, and cannot be used with a password.
+    """
 
 
 class EmailChannel(Frozen):

@@ -2,7 +2,7 @@
 """Defines notifications, their recipients, and the interface of the channels that deliver them.
 
 This module also schedules reminders, halfway to a deadline and shortly before it. With a business calendar,
-reminders are sent during working hours. Urgent requests pass no calendar.
+reminders are sent during working hours. Reminders for urgent requests ignore the calendar.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -24,13 +24,16 @@ MAX_DELIVERY_SECONDS: Final = 10.0
 class Notification(Frozen, kw_only=True):
     """An event that people should be told about.
 
-    Recipients cannot verify a notification, so it never contains a check mark. To prevent phishing, it also
-    never contains free-form text from a person or a file.
+    Recipients cannot verify a notification, so it never contains a check mark. To prevent phishing, a
+    notification never contains free-form text from a person or a file.
     """
 
     kind: str
     about: str
-    """The object of the event, such as a request's digest. With ``kind`` and ``round``, it deduplicates."""
+    """The object of the event, such as a request's digest.
+
+    Together with ``kind`` and ``round``, this value identifies a notification, so that it is not sent twice.
+    """
     round: str = ""
     """Changing this value causes the notification to be sent again, as a reminder."""
     at: datetime
@@ -92,7 +95,10 @@ def members(state: LogState) -> frozenset[str]:
 
 
 def everybody(state: LogState) -> frozenset[str]:
-    """Return the recipients of an organization-wide notification: all members and the audit recipient."""
+    """Return the recipients of an organization-wide notification: all members and the audit recipient.
+
+    The audit recipient is the special name ``audit``, which receives notifications but is not a signer.
+    """
     return members(state) | {AUDIT}
 
 
@@ -107,7 +113,7 @@ MIN_REMINDER_GAP: Final = timedelta(hours=1)
 
 
 def find_calendar(state: LogState) -> BusinessCalendar | None:
-    """Return the organization's calendar. If it is unreadable, notifications are sent at any hour."""
+    """Return the organization's calendar. Without a readable calendar, notifications go out at any hour."""
     return None if isinstance(state.settings, Unreadable) else state.settings.calendar
 
 
@@ -126,7 +132,10 @@ def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None)
 
 
 def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> list[datetime]:
-    """Return the reminder times for a deadline. With a calendar, even the last is within working hours."""
+    """Return the reminder times for a deadline.
+
+    If there is a business calendar, every reminder is within working hours, including the last reminder.
+    """
     last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
     times = [start]
     for instant in sorted((half_time(start, end, calendar), last)):

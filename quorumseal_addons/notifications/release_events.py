@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Derives the notifications about a release's status.
 
-They all come from a single status, so a release is never announced as both published and revoked.
+All of these notifications come from a single status of the release, so a release is never announced as both
+published and revoked.
 """
 
 from collections.abc import Iterator, Sequence
@@ -61,7 +62,10 @@ class ReleaseEvents:
         )
 
     def draw(self) -> Iterator[Notification]:
-        """Yield the notifications for this release. Some may be already sent or not yet due."""
+        """Yield the notifications for this release.
+
+        The result can include notifications that were already sent or are not yet due.
+        """
         record, verdict = self._record, self._record.verdict
         if record.is_stopped:
             yield self._stopped_notice()

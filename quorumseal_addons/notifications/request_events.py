@@ -2,7 +2,7 @@
 """Derives the notifications about one request: review invitations, break-glass alerts, and failures.
 
 Notifications describe who has approved a request, and which kinds of warnings the approvers saw. A signer
-controls a finding's description, its quotes, and even its code. That text could disclose an unfixed
+controls a finding's description, its quotes, and even its code. Text from a signer could disclose an unfixed
 vulnerability or contain a phishing message, so notifications use only the fixed descriptions in this module.
 """
 
@@ -52,7 +52,10 @@ class RequestEvents:
         self._calendar = find_calendar(state) if request.action is Action.RELEASE else None
 
     def draw(self) -> Iterator[Notification]:
-        """Yield the notifications for this request. Some may be already sent or not yet due."""
+        """Yield the notifications for this request.
+
+        The result can include notifications that were already sent or are not yet due.
+        """
         request = self._request
         if request.commits_at is not None:
             if request.action is Action.BREAK_GLASS:
@@ -221,7 +224,10 @@ _OTHER: Final = "another warning (open the request for details)"
 
 
 def count_warnings(request: RequestRecord) -> str:
-    """Return a suffix for a subject line, such as ``: 3 warnings``. It is empty if there are no warnings."""
+    """Return a suffix for a subject line, such as ``: 3 warnings``.
+
+    The suffix is empty if there are no warnings.
+    """
     count = sum(shared.finding.is_warning for shared in request.findings)
     return f": {count_text(count, 'warning')}" if count else ""
 

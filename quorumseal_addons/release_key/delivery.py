@@ -49,7 +49,10 @@ def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdK
 
 
 def edition_of(state: LogState, ceremony: CeremonyState) -> str:
-    """Return the ID of the product's release key. When this ID changes, the release is signed again."""
+    """Return the ID of the product's release key.
+
+    When the policy assigns a different release key to the product, the release is signed again with that key.
+    """
     key = find_release_key(state.policy, ceremony.request.product)
     return "" if key is None else key.id
 

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the signing hosts, which are the computers that hold release keys, informed of the active policy.
 
-A signing host has no copy of the log. Until it receives a new policy, it still trusts the people and keys
-that the policy removed. The coordinator therefore sends every new policy immediately, without waiting for a
-release or a witness. The host verifies the policy against its pinned root of trust, stores it, and responds
-with a receipt that the release key signs. Agents verify that receipt themselves, so a malicious coordinator
-can withhold a policy, but cannot claim that the policy was delivered.
+A signing host has no copy of the log. Until a signing host receives a new policy, the host still trusts the
+people and keys that the policy removed. The coordinator therefore sends every new policy immediately, without
+waiting for a release or a witness. The host verifies the policy against its pinned root of trust, stores it,
+and responds with a receipt that the release key signs. Agents verify that receipt themselves, so a malicious
+coordinator can withhold a policy, but cannot claim that the policy was delivered.
 """
 
 import threading
@@ -95,14 +95,18 @@ def fetch_unconfirmed_keys(
 class PolicySender:
     """Sends the active policy to every configured signing host until each host has returned a receipt.
 
-    This includes the host of a key that the policy no longer lists, because that host must stop signing.
-    Receipts are kept only in memory, so a restarted coordinator sends the policy again, which is idempotent.
+    The policy is also sent to the host of a key that the policy no longer lists, because that host must stop
+    signing. Receipts are kept only in memory, so a restarted coordinator sends the policy again, which is
+    idempotent.
     """
 
     def __init__(self, host: SubscriberHost) -> None:
         self._host = host
         self._progress: tuple[str, Mapping[Sequence[str], Envelope]] = ("", {})
-        """The digest of the last policy that was sent, and its receipts by command. RPC threads read this."""
+        """The digest of the last policy that was sent, and its receipts by command.
+
+        The threads that serve RPCs read this attribute.
+        """
         host.answer_calls(RECEIPTS_CALL, self._handle_receipts_call)
 
     def follow(self, stop: threading.Event) -> None:

@@ -165,8 +165,8 @@ def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
 def _read_message() -> SignRequest | PolicyUpdate | None:
     """Read the coordinator's message from standard input, or return None if there is no valid message.
 
-    The caller must read the clock after this function returns. Otherwise, an attacker could send the message
-    slowly, and have it verified as of a time before a revocation.
+    The caller must read the clock after this function returns. If the clock were read first, an attacker
+    could send the message slowly, and have it verified as of a time before a revocation.
     """
     data = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1)
     with suppress(QuorumsealError):

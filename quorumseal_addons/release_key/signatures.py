@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Derives from a release request the messages that a release key signs, and the files that are published.
 
-Signing has three steps. ``messages_of`` lists the messages, a signing host or a threshold key signs them, and
+Signing has three steps: ``messages_of`` lists the messages, a signing host or a threshold key signs them, and
 ``files_of`` assembles the files from the signatures. The messages depend only on the organization, the
 request, and the public key, so each party computes them itself instead of trusting another party's list.
 
@@ -72,8 +72,9 @@ def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, byte
 def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of each published file, signing with ``key``.
 
-    The key never signs the content of an artifact directly. Otherwise, an attacker could submit an artifact
-    that looks like one of these files, such as SHA256SUMS, and obtain a valid signature for it (A10).
+    The key never signs the content of an artifact directly. If the key signed artifacts, an attacker could
+    submit an artifact that looks like a published file, such as SHA256SUMS, and obtain a valid signature for
+    it (A10).
     """
     yield from public_files(organisation, key)
     yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)

@@ -5,9 +5,9 @@ The host assumes that an attacker may control the coordinator and write every re
 the host stores the newest root of trust and policy that it has verified, and rejects older versions.
 
 The host accepts a new root or policy only through the command that the coordinator runs. The CI pipeline that
-calls ``sign --script`` cannot change either. Otherwise, former policy administrators who can run the pipeline
-could sign their own policy with their old keys, and have it adopted by a host that has not yet learned of
-their removal.
+calls ``sign --script`` cannot change the root of trust or the policy. If the pipeline could change them,
+former policy administrators who can run the pipeline could sign their own policy with their old keys, and
+have it adopted by a host that has not yet learned of their removal.
 """
 
 import fcntl

@@ -6,6 +6,6 @@ authority (TSA), which signs the hash of the commit entry together with the curr
 
 On the coordinator, ``service`` reads the ``[timestamps]`` settings and starts ``delivery``, which requests a
 timestamp for each valid release and publishes it in the directory ``PRODUCT@VERSION.timestamps``, next to the
-bundle. For consumers, ``verification`` implements ``verify --require-timestamp``. Both sides verify the
-authority's response with ``rfc3161``, which uses the small ASN.1 parser in ``der``.
+bundle. For consumers, ``verification`` implements ``verify --require-timestamp``. The coordinator and
+consumers both verify the authority's response with ``rfc3161``, which uses the small ASN.1 parser in ``der``.
 """

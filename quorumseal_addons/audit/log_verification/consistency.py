@@ -2,8 +2,8 @@
 """Detects split views by comparing the audited log with files that other people received.
 
 In a split-view attack, the coordinator shows different histories to different people. Log exports, bundles,
-status files, and split-view proofs all contain checkpoints that were signed with the log's key. If one of
-those checkpoints contradicts the audited log, the coordinator has signed two histories.
+status files, and split-view proofs all contain checkpoints that were signed with the log's key. If a
+checkpoint from another person's file contradicts the audited log, the coordinator has signed two histories.
 """
 
 from collections.abc import Iterable, Iterator
@@ -70,7 +70,10 @@ def _keys_of(audit: AuditContext, log: SignedLog) -> list[PublicKey]:
 
 
 def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
-    """Compare another verified copy of the log with this one. The shorter must be a prefix of the longer."""
+    """Compare another verified copy of the log with the audited log.
+
+    The shorter log must be a prefix of the longer log.
+    """
     check_split_view_proofs(audit, other.replay.split_views, name)
     ours = {log.origin: log for log in audit.replay.logs}
     for theirs in other.replay.logs:
@@ -90,7 +93,10 @@ def compare_copy(audit: AuditContext, other: AuditContext, name: str) -> None:
 def _compare_checkpoint(
     audit: AuditContext, longer: AuditContext, log: SignedLog, note: bytes, size: int
 ) -> bool:
-    """Return whether a signed checkpoint matches a prefix of a longer log. If not, record the split view."""
+    """Return whether a signed checkpoint matches a prefix of a longer log.
+
+    A mismatch is recorded as a split view, which means that the coordinator signed two different histories.
+    """
     tree = longer.trees.of(log.first)
     past = tree.frontier(size)
     if note.startswith(Checkpoint(log.origin, size, past.root()).text.encode()):

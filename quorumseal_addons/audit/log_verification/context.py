@@ -57,7 +57,10 @@ class Period(JsonObject):
         )
 
     def overlaps(self, start: datetime, end: datetime | None) -> bool:
-        """Return whether a time range overlaps the period. An ``end`` of None means that it is ongoing."""
+        """Return whether a time range overlaps the period.
+
+        An ``end`` of None means that the time range is ongoing.
+        """
         has_begun = self.until is None or start < self.until
         return has_begun and (self.since is None or end is None or self.since < end)
 

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Detects rule violations by the coordinator, using the same rule functions that the coordinator should use.
 
-Verifiers and witnesses enforce only some of the rules. They still accept a log in which the coordinator
-ignored a veto window or withheld a commit entry, for example, so only an audit reveals such violations.
+Verifiers and witnesses enforce only some of the rules. Verifiers and witnesses still accept a log in which
+the coordinator ignored a veto window or withheld a commit entry, for example, so only an audit reveals such
+violations.
 """
 
 from collections import Counter, defaultdict
@@ -51,8 +52,9 @@ class Violation(Frozen):
 class ViolationDetector:
     """Collects the coordinator's rule violations while the log is replayed.
 
-    The replay first passes each entry to the method for its type, with the state before the entry. It then
-    calls ``track_obligations`` with the new state, and calls ``inspect_omissions`` whenever time advances.
+    The replay first passes each entry to the method for its type, with the state before the entry. The replay
+    then calls ``track_obligations`` with the new state, and calls ``inspect_omissions`` whenever time
+    advances.
     """
 
     def __init__(self, history: LogHistory) -> None:
@@ -118,7 +120,7 @@ class ViolationDetector:
         """Record a violation for a note entry that the rules do not accept.
 
         A decision that is logged as a note appears to have arrived, but has no effect. A malicious
-        coordinator could use such a note to suppress a veto.
+        coordinator could suppress a veto by logging it as a note.
         """
         code, says = "note", f"logged a note that is invalid because {reason_text(error)}"
         with suppress(QuorumsealError):

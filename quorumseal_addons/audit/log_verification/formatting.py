@@ -73,14 +73,14 @@ def request_of(statement: Statement) -> str | None:
 
 
 def find_request(digest: str | None, history: LogHistory) -> Request | None:
-    """Look up a request in the log by digest. Its signature was already verified when it was stored."""
+    """Look up a request in the log by digest. The request's signature was verified when it was stored."""
     found = history.find(index_keys.statement(digest)) if digest else ()
     statement = read_statement(read_body(found[0].entry, Envelope).payload) if found else None
     return statement if isinstance(statement, Request) else None
 
 
 def release_in(statement: Statement, history: LogHistory) -> str | None:
-    """Return the PRODUCT@VERSION that a statement refers to, or None if the request is unknown."""
+    """Return the PRODUCT@VERSION that a statement refers to, or None if its request is not in the log."""
     request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
     return None if request is None else release_name(request)
 

@@ -77,7 +77,8 @@ class Replay:
     def __init__(self, items: Iterable[Item], store: TemporaryStore, *, at: datetime) -> None:
         """Replay the items of a log export, and raise ``QuorumsealError`` if an agent would refuse the log.
 
-        This does not check who the log belongs to. The caller must compare it with a trusted root.
+        The replay does not check which organization the log belongs to. The caller must compare the log with
+        a trusted root of trust.
         """
         self.store, self.detector, self._at = store, ViolationDetector(store), at
         self.logs: list[SignedLog] = []

@@ -39,13 +39,16 @@ class KeyIncident(Frozen):
     """The digest of the attachment with the first reason that was given for blocking the key."""
     blocked_at: datetime | None = None
     unblocked_at: datetime | None = None
-    """Set only if the key was not blocked reapproved afterward."""
+    """Set only if the key was not blocked again afterward."""
     revoked_at: datetime | None = None
     good_until: str | None = None
 
 
 def list_lost_keys(audit: AuditContext) -> Iterator[AuditRow]:
-    """Yield a row for each incident. Keys that were lost together, such as on one laptop, share a row."""
+    """Yield a row for each lost or stolen key.
+
+    Keys that were lost together, such as on one laptop, share a row.
+    """
     together: dict[tuple[str, datetime | None], dict[str, KeyIncident]] = defaultdict(dict)
     for key, incident in _find_incidents(audit).items():
         together[incident.owner, incident.asked_at or incident.revoked_at][key] = incident

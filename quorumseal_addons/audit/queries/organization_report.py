@@ -88,8 +88,8 @@ def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
 def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each policy, with the changes from the previous policy.
 
-    A change that relaxes a rule is an exception. A new key is also an exception, even though it changes no
-    rule, because the key could belong to someone other than the listed signer.
+    A change that relaxes a rule is reported to the auditor as an exception. A new key is also reported, even
+    though it changes no rule, because the key could belong to someone other than the listed signer.
     """
     old = None
     for new in audit.policies():
@@ -123,7 +123,8 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -
 def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each new log that replaced an earlier log.
 
-    Starting a new log is the way to recover from data loss, but it could also be used to erase history.
+    Starting a new log is the way to recover from data loss, but a new log could also be used to erase
+    history.
     """
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):

@@ -106,7 +106,10 @@ def _find_warned(audit: AuditContext) -> Iterator[str]:
 
 
 def _is_compared(finding: Finding) -> bool:
-    """Return whether agents should agree on a finding. Findings about colleagues depend on approval order."""
+    """Return whether agents should agree on a finding.
+
+    Findings about other approvers are not compared, because they depend on the order of the approvals.
+    """
     is_own = finding.code not in (COLLEAGUE_WARNED, "rejected")
     return finding.code == _BASELINE or (finding.is_warning and is_own)
 

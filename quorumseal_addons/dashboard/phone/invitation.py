@@ -36,7 +36,7 @@ def read_page(settings_file: Path) -> str:
 
 
 def link_of(invitation: Invitation, page: str) -> str:
-    """Return the invitation link. Its secret is in the URL fragment, which browsers send to no server."""
+    """Return the invitation link. The secret is in the URL fragment, which browsers never send."""
     code = urlsafe_b64encode(invitation.code).decode().rstrip("=")
     return f"{page}/#join/{invitation.organisation}/{invitation.name}/{code}"
 

@@ -2,7 +2,8 @@
 """An agent service that checks about once a day that the hosted approval pages have not been modified.
 
 A modified page could trick approvers into signing a request that they have not seen. This check detects a
-page that is modified for all visitors. It cannot detect a modified page that is served to only one person.
+page that is modified for all visitors. The check cannot detect a modified page that is served to only one
+person.
 """
 
 import secrets

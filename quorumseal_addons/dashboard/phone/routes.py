@@ -73,7 +73,7 @@ class SignedSubmission(JsonObject):
 
 
 def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
-    """Return a request's signed documents, which the page verifies, and its status, which the page cannot.
+    """Return a request's signed documents and its status. The approval page can verify only the documents.
 
     The request's digest acts as an access token, because only notification links contain the digest of an
     open request. A published bundle reveals the digest, so attachments are not returned after a request ends.
@@ -117,8 +117,9 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
 def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
     """Submit an approval or rejection that a passkey of the active policy has signed.
 
-    Anyone can call this, so the signature is verified before the payload is parsed.  A decision that is
-    already in the log does not reach the writer again, because anyone can copy one from a public bundle.
+    Anyone can call this endpoint, so the signature is verified before the payload is parsed. A decision that
+    is already in the log is not passed to the log writer again, because anyone can copy a decision from a
+    public bundle.
     """
     sent = _read_signed(body)
     envelope = sent.envelope
@@ -157,7 +158,8 @@ def _read_signed(body: bytes) -> SignedSubmission:
     """Parse an unauthenticated request body.
 
     The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
-    Without this limit, a few requests per second would use up the CPU and keep vetoes from arriving.
+    Without a limit on the number of values, a few requests per second would use up the CPU and keep vetoes
+    from arriving.
     """
     require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
     return read_object(body, SignedSubmission)

@@ -21,7 +21,7 @@ _NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.PUBLISHED)
 
 
 class Banner(Frozen, kw_only=False):
-    """A notice at the top of the page. Its text comes from Quorumseal, never from a signer."""
+    """A notice at the top of the page. The text comes from Quorumseal, never from a signer."""
 
     symbol: str
     says: str
@@ -105,7 +105,10 @@ class ReleaseView:
         return replace(self.record, next=steps)
 
     def is_new_day(self, number: int) -> bool:
-        """Return whether the event at this index needs a date heading. A first event from today does not."""
+        """Return whether the event at this index needs a date heading.
+
+        The first event needs no date heading if it happened today.
+        """
         before = self.events[number - 1].at if number else self.record.as_of
         return before.date() != self.events[number].at.date()
 

@@ -79,7 +79,8 @@ class WaitingRow(Frozen):
     release: ReleaseRow
     awaits: tuple[str, ...]
     task: str
-    """A phrase that describes the pending action. It is empty if the request is waiting for approvals."""
+    """A phrase that describes the pending action, or an empty string if the request is waiting for approvals.
+    """
     until: datetime | None
 
 

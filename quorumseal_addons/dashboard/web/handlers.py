@@ -116,7 +116,7 @@ class PageHandlers:
         return self._page("people", page=OrganizationView(self._snapshot.state, self._snapshot.history))
 
     def audit(self) -> Response:
-        """Render the exceptions in the selected month."""
+        """Render the selected month's departures from the normal process, such as break-glass releases."""
         month, history = self._month(), self._snapshot.history
         records, is_complete = self._snapshot.month(month)
         notes = note_exceptions(records, month.has)

@@ -23,7 +23,10 @@ _DRAIN_SECONDS: Final = 3
 MAX_REQUEST_SECONDS: Final = 15
 """How long a connection can stay open without sending a complete request."""
 _MAX_HEAD_BYTES: Final = 128 << 10
-"""The limit for request headers. It is high because a sign-in proxy can forward very large cookies."""
+"""The limit for request headers.
+
+The limit is high because a sign-in proxy can forward very large cookies.
+"""
 _MAX_START_SECONDS: Final = 10.0
 
 
@@ -109,7 +112,10 @@ class DashboardServer:
             time.sleep(0.01)
 
     def close(self) -> None:
-        """Stop the server after a short wait for responses in progress. It need not have been started."""
+        """Stop the server after a short wait for responses in progress.
+
+        This method can be called even if the server was never started.
+        """
         if self._thread.ident is not None:
             self._server.should_exit = True
             self._thread.join()

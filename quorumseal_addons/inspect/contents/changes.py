@@ -3,7 +3,7 @@
 
 Each rule is a function that takes a ``_Comparison`` and yields findings. ``_RULES`` lists them all. The rules
 look for what is new, such as an install script or a dependency, so that ordinary releases cause few warnings.
-They parse untrusted text, so callers run them through ``sandboxed_reader.compare_inventories``.
+The rules parse untrusted text, so callers run them through ``sandboxed_reader.compare_inventories``.
 """
 
 import re
@@ -218,8 +218,9 @@ def _find_files_run(hook: ExecutionHook, inventory: Inventory) -> Iterator[str]:
 def _has_notable_change(both: _Comparison, name: str) -> bool:
     """Return whether a file that a hook runs is new, or has changed in a way that deserves a warning.
 
-    Changes to compiled programs are ignored, because they occur in every release. The same applies to the
-    application code of an image, such as its ``main.py``, but not to the shell scripts that start that code.
+    Changes to compiled programs are ignored, because they occur in every release. Changes to the application
+    code of an image, such as its ``main.py``, are also ignored, but changes to the shell scripts that start
+    the application are reported.
     """
     old, new = both.old.files.get(name), both.new.files[name]
     is_product = both.new.format is ArchiveFormat.IMAGE and is_code(name) and not name.endswith("sh")
@@ -339,7 +340,8 @@ def _find_unreadable_code(both: _Comparison) -> Iterator[Finding]:
 def _has_gained_long_line(both: _Comparison, name: str) -> bool:
     """Return whether a file gained a very long line while much of its previous size is still in other lines.
 
-    This pattern suggests an injected payload. In a minified file, the long line is nearly the whole file.
+    A new long line among ordinary lines suggests an injected payload. In a minified file, the long line is
+    nearly the whole file.
     """
     old, new = both.old.files.get(name), both.new.files[name]
     if old is None or new.longest_line <= max(MAX_READABLE_LINE_BYTES, 4 * old.longest_line):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The inventory of an artifact: a description of its files that is sufficient to compare two releases.
 
-An inventory records names, sizes, digests, and modes. It contains the text of only those files that tell an
-installer or the operating system what to run or download.
+An inventory records names, sizes, digests, and modes. An inventory contains the text of only the files that
+tell an installer or the operating system what to run or download.
 """
 
 from bisect import bisect_right
@@ -38,7 +38,10 @@ class ContainedFile(Frozen):
     digest: str
     """The SHA-256 digest of the contents, in hexadecimal."""
     git_digest: str = ""
-    """The Git blob ID of the contents. It is computed only for a comparison with a source repository."""
+    """The Git blob ID of the contents.
+
+    The ID is computed only for a comparison with a source repository.
+    """
     is_program: bool = False
     """Whether the file is machine code or bytecode, which a reviewer cannot read."""
     is_set_uid: bool = False
@@ -48,10 +51,15 @@ class ContainedFile(Frozen):
     has_hidden_text: bool = False
     """Whether the file is code that contains invisible characters or bidirectional text controls."""
     link: str = ""
-    """The target of a symbolic link, or a description of a device or pipe. It is empty for a regular file."""
+    """The target of a symbolic link, or a description of a device or pipe.
+
+    The value is empty for a regular file.
+    """
     mode: str = ""
-    """The permissions in octal, followed by anything else that an installer sets, such as an owner other than
-    root. It is empty if the archive stores none."""
+    """The permissions in octal, followed by anything else that an installer sets, such as a non-root owner.
+
+    The value is empty if the archive stores no permissions.
+    """
 
     def has_contents_of(self, other: "ContainedFile") -> bool:
         """Return whether both files have the same bytes or the same link target."""
@@ -71,7 +79,10 @@ class Inventory(Frozen):
     format: ArchiveFormat
     files: Mapping[str, ContainedFile] = field(default_factory=dict)
     directories: Mapping[str, str] = field(default_factory=dict)
-    """The modes of the directories that are empty or have a non-default mode. The files imply all others."""
+    """The modes of the directories that are empty or have a non-default mode.
+
+    All other directories are implied by the paths of the files.
+    """
     top_directory: str = ""
     """The directory that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)

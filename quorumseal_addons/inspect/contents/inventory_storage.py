@@ -2,8 +2,8 @@
 """Encodes inventories as bytes, for the output of a sandboxed reader and for a cache on disk.
 
 The encoding is a zlib stream that contains a header line followed by one record for each string and file. A
-compromised reader process controls these bytes. The decoder is therefore small, uses a bounded amount of
-memory, and accepts only one sequence of records for each inventory.
+compromised reader process controls the encoded bytes. The decoder is therefore small, uses a bounded amount
+of memory, and accepts only one sequence of records for each inventory.
 
 With the cache, a review does not need the files of the previous release.
 """
@@ -21,7 +21,10 @@ from quorumseal.system.files import replace_file
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
 
 MAX_ENCODED_BYTES: Final = 32 << 20
-"""The limit after decompression. It is large enough for any inventory that ``ResourceBudget`` allows."""
+"""The limit after decompression.
+
+The limit is large enough for any inventory that ``ResourceBudget`` allows.
+"""
 _HEADER: Final = b"quorumseal inventory 3\n"
 _COUNT: Final = struct.Struct(">I")
 _FILE: Final = struct.Struct(">QIB32s20s")

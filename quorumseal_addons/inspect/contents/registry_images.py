@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares a container image in a registry with the image of the previous release, platform by platform.
 
-Each platform is downloaded as an OCI layout and then read like any saved image. Layers that it shares with
-the previous image are read too, because they determine the effect of a change in an upper layer. If the
-layers cannot be read, the finding is critical. Otherwise, a requester could avoid inspection by making the
-image too large.
+Each platform is downloaded as an OCI layout and then read like any saved image. Layers that the image shares
+with the previous image are read too, because they determine the effect of a change in an upper layer.
+Unreadable layers cause a critical finding, so that a requester cannot avoid inspection by making the image
+too large.
 """
 
 import hashlib

@@ -27,7 +27,10 @@ MAX_MEMORY_BYTES: Final = 256 << 20
 MAX_READING_SECONDS: Final = 5.0
 """The base allowance of CPU time for one artifact. The process gets 2 more seconds to write its result."""
 _MIN_BYTES_PER_SECOND: Final = 10 << 20
-"""Large artifacts get extra time in proportion to their size. A decompression bomb is too small to gain."""
+"""Large artifacts get extra time in proportion to their size.
+
+A decompression bomb is a small file, so it gets almost no extra time.
+"""
 _MAX_COMPARING_SECONDS: Final = 4
 _LENGTH_BYTES: Final = 4
 UNFINISHED: Final = critical(

@@ -79,7 +79,10 @@ class Package(Frozen):
         return cls(name=name, inventory=inventory, path=path)
 
     def select(self, names: Iterable[str]) -> dict[str, ContainedFile]:
-        """Return the named files that are not binaries and fit in the size limits. Earlier names go first."""
+        """Return the named files that are not binaries and fit in the size limits.
+
+        If not all files fit, the files that are named first are selected.
+        """
         files, wanted, room = self.inventory.files, dict[str, ContainedFile](), MAX_READ_BYTES
         for name, file in ((name, files[name]) for name in names if name in files):
             if not _is_program(name, file) and file.size <= min(room, MAX_FILE_BYTES):
@@ -260,7 +263,10 @@ def _find_directory_modes(inventory: Inventory, names: Iterable[str]) -> dict[st
 
 
 def _is_binary(name: str, content: bytes) -> bool:
-    """Return whether a file is binary. Code never is, so that a NUL byte in a comment cannot hide it."""
+    """Return whether a file is binary.
+
+    Source code never counts as binary, so that a NUL byte in a comment cannot hide the code from the diff.
+    """
     return b"\0" in content and not is_code(name) and not content.startswith(b"#!")
 
 
@@ -271,7 +277,8 @@ def _is_program(name: str, file: ContainedFile) -> bool:
 def _is_readable_code(name: str, file: ContainedFile, content: bytes | None) -> bool:
     """Return whether a file is code that a person could read.
 
-    If ``content`` is None, the inventory decides, because an attacker can exhaust the limit on contents.
+    If ``content`` is None, the answer is taken from the inventory, because an attacker can use up the size
+    limit to keep a file's contents from being read.
     """
     if not (is_code(name) or is_install_metadata(name, in_system=False)):
         return False

@@ -20,7 +20,10 @@ from quorumseal_addons.inspect.formats.source_code import find_abilities
 HIDDEN_CHARACTERS: Final = warning("hidden-characters", "An added line contains invisible characters")
 _WORD: Final = re.compile(r"\w+")
 _MAX_INDEXED_QUOTES: Final = 20
-"""The limit for each warning. It hides nothing, because all warnings are also listed above the files."""
+"""The limit for each warning.
+
+The limit hides nothing, because all warnings are also listed above the files.
+"""
 
 
 class WarningLocations:

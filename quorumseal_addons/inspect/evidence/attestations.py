@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Parses in-toto statements, whether they are bare, in a DSSE envelope, or in a Sigstore bundle.
 
-This module does not verify signatures. The ``provenance`` module does.
+Signatures are verified by the ``provenance`` module, not by this module.
 """
 
 from base64 import b64decode
@@ -34,7 +34,8 @@ def list_attestations(document: JsonNode) -> Iterable[JsonNode]:
 def read_attestation(document: JsonNode) -> EvidenceReport:
     """Return the report in a JSON document, which may or may not be an attestation.
 
-    If a statement has subjects, they take precedence over any digests in the report that it wraps.
+    The subjects of an in-toto statement take precedence over any digests in the report that the statement
+    wraps.
     """
     if "messageSignature" in document:
         return EvidenceReport(

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides from the evidence whether the ``tests`` and ``vulnerabilities`` checks pass.
 
-A signer's agent computes these outcomes, so a signer cannot merely declare that the checks passed. A check
-passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan must also
-be recent. If there are several reports, the worst outcome applies. A file that is withheld or unreadable
-prevents both checks from passing, because it could be the report that fails.
+A signer's agent computes the outcome of each check, so a signer cannot merely declare that the checks passed.
+A check passes only if every artifact is covered by a passing report that is not empty. A vulnerability scan
+must also be recent. If there are several reports, the worst outcome applies. A file that is withheld or
+unreadable prevents both checks from passing, because it could be the report that fails.
 
 This module also turns the parsed evidence into findings. Anyone can write a report, so a passing report is
 shown as the requester's claim and never as verified.
@@ -144,8 +144,8 @@ def _describe_severe(
 ) -> Iterator[str]:
     """Describe each severe vulnerability, followed by any VEX statement that declares it harmless.
 
-    A VEX statement never changes the outcome, because the requester could write one for every failing scan.
-    Signers who agree with the statement can approve a request that waives the check.
+    A VEX statement never changes the outcome, because the requester could write such a statement for every
+    failing scan. Signers who agree with the statement can approve a request that waives the check.
     """
     for vulnerability in report.severe:
         yield vulnerability.text

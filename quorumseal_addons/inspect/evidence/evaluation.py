@@ -42,7 +42,8 @@ class EvidenceEvaluation(Frozen):
 def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvaluation:
     """Parse the evidence in the sandbox, and then verify any signed provenance in this process.
 
-    The sandboxed process cannot make the provenance check pass. Only a verified signature can.
+    The provenance check passes only if this process verifies a signature, so a compromised sandboxed process
+    cannot make that check pass.
     """
     earlier = inputs.baseline.evidence if inputs.baseline else ()
     if not (inputs.evidence or earlier or inputs.checks & CHECKS):

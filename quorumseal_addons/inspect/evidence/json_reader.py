@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Parses the JSON that other tools write. It is more lenient than the parser for signed documents.
+"""Parses the JSON that other tools write. This parser is more lenient than the parser for signed documents.
 
 Duplicate keys are rejected, because parsers disagree about which value to use. Numbers are kept as strings,
 so that a huge number cannot cause an overflow or a slow conversion.

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Verifies build provenance from GitHub and npm offline, to establish an artifact's source repository.
 
-This detects an artifact that was built somewhere else, such as on a laptop, in a fork, or for a pull request.
-The ``sigstore`` library verifies the certificate, the signature, and the transparency log entry against the
-keys that it ships with. The repository, ref, and commit are taken from the certificate and not from the
-statement, because the certificate authority writes them there and the build cannot choose them. The library
-is an optional dependency, and is imported when the first attestation is verified.
+Verifying provenance detects an artifact that was not built from the expected source, such as on a laptop, in
+a fork, or for a pull request. The ``sigstore`` library verifies the certificate, the signature, and the
+transparency log entry against the keys that it ships with. The repository, ref, and commit are taken from the
+certificate and not from the statement, because the certificate authority writes those values into the
+certificate and the build cannot choose them. The ``sigstore`` library is an optional dependency, and is
+imported when the first attestation is verified.
 
 Verified provenance must cover every artifact of a release. Provenance is the only kind of evidence that can
 produce a verified finding.
@@ -38,7 +39,10 @@ if TYPE_CHECKING:
 MAX_PROVENANCE_BYTES: Final = 1 << 20
 """A typical attestation is about 12 kB."""
 _MAX_ATTESTATIONS: Final = 30
-"""The limit for one file, matching the default of ``gh attestation download``. Each takes 30 ms to verify."""
+"""The limit for one file, matching the default of ``gh attestation download``.
+
+Each attestation takes 30 ms to verify.
+"""
 ISSUERS: Final = {
     "github.com": "https://token.actions.githubusercontent.com",
     "gitlab.com": "https://gitlab.com",
@@ -255,9 +259,9 @@ def evaluate_provenance(
 ) -> Finding:
     """Verify the signed provenance files, and summarize the result in one finding.
 
-    If every artifact is covered, the finding is marked as verified and quotes the commits that were built.
-    Otherwise, it is critical if any provenance is invalid or contradicts the request, and a warning if not.
-    Nothing is verified if the policy names no source repository.
+    If every artifact is covered, the finding is marked as verified and quotes the commits that were built. If
+    an artifact is not covered, the finding is a warning, or is critical if any provenance is invalid or
+    contradicts the request. Nothing is verified if the policy names no source repository.
     """
     if inputs.source is None:
         says = "Build provenance was not verified because the policy names no source for this product"

@@ -41,7 +41,7 @@ class Vulnerability(Frozen):
 
 
 class EvidenceReport(Frozen):
-    """A summary of one report. Its strings come from the evidence and must be shown as untrusted text."""
+    """A summary of one report. The strings come from the evidence and must be shown as untrusted text."""
 
     topic: EvidenceKind
     text: str

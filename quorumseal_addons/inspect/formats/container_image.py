@@ -2,9 +2,9 @@
 """Reads a container image that was saved as a tar archive by a tool such as ``docker save`` or ``skopeo``.
 
 Such a tar can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
-``manifest.json``, and in the directories of Docker's oldest format. Each loader prefers a different one, so
-an attacker could show one image to approvers and run another. All descriptions that are present must
-therefore agree. The tar is read in a single pass, regardless of the order of its entries.
+``manifest.json``, and in the directories of Docker's oldest format. Each tool that loads images prefers a
+different description, so an attacker could show one image to approvers and run another. All descriptions that
+are present must therefore agree. The tar is read in a single pass, regardless of the order of its entries.
 """
 
 import hashlib
@@ -252,7 +252,10 @@ def _read_docker_manifest(saved: _SavedImage, names: set[str]) -> tuple[bytes, l
 
 
 def _add_artifact(layers: Sequence[_Blob], collector: FileCollector) -> None:
-    """Add the blobs of an OCI artifact side by side. Tools select one by media type and do not stack them."""
+    """Add the blobs of an OCI artifact side by side.
+
+    Tools select one blob of an OCI artifact by its media type, and do not stack the blobs like layers.
+    """
     for number, blob in enumerate(layers, 1):
         if blob.data is not None:
             collector.add_file(f"layer {number}", blob.size, [blob.data])
@@ -271,7 +274,8 @@ def _add_artifact(layers: Sequence[_Blob], collector: FileCollector) -> None:
 def check_is_no_image(stream: BoundedStream, collector: FileCollector) -> None:
     """Reject a tar that was read as a plain archive if a container runtime could load an image from it.
 
-    Runtimes ignore additional files, so one such file would otherwise keep the layers from being inspected.
+    Runtimes ignore additional files, so without this check, adding one file to a saved image would keep its
+    layers from being inspected.
     """
     names = collector.files.keys()
     has_blobs = any(name.partition("/")[0] == "blobs" for name in names)
@@ -286,7 +290,10 @@ def check_is_no_image(stream: BoundedStream, collector: FileCollector) -> None:
 
 
 def _has_docker_manifest(stream: BoundedStream, collector: FileCollector) -> bool:
-    """Return whether ``manifest.json`` could be a JSON list, like Docker's. In a web app, it is an object."""
+    """Return whether ``manifest.json`` could be a JSON list, like Docker's.
+
+    The ``manifest.json`` of a web app is a JSON object instead.
+    """
     for entry in read_entries(stream):
         if collector.read_name(entry.name) == "manifest.json":
             starts = (chunk.lstrip()[:1] for chunk in stream.read_parts(entry.size))

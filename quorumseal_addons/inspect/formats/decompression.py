@@ -128,7 +128,7 @@ class _Deflate:
 
 @cache
 def load_zstd() -> ModuleType | None:
-    """Return the zstd module, or None if it is not installed. It is built into Python 3.14 and later."""
+    """Return the zstd module, or None if it is not installed. Python 3.14 and later include zstd."""
     try:
         return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     except ImportError:

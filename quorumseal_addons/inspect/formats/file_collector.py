@@ -38,8 +38,9 @@ _METADATA_FILE: Final = re.compile(
 def is_install_metadata(name: str, *, in_system: bool) -> bool:
     """Return whether an installer or the operating system acts on the named file automatically.
 
-    If ``in_system`` is true, the name is a path in a Debian package or an image. Only the files that dpkg or
-    the operating system acts on count there, and not those of package managers such as npm.
+    If ``in_system`` is true, the name is a path in a Debian package or an image. In a Debian package or an
+    image, only the files that dpkg or the operating system acts on count, and the metadata of package
+    managers such as npm does not count.
     """
     if in_system:
         return name.startswith("DEBIAN/") or find_trigger(name) != ""
@@ -105,8 +106,8 @@ class FileCollector:
     def read_name(self, raw: bytes | str) -> str:
         """Validate an entry's name, and return it as a normalized path relative to the archive's root.
 
-        The result is empty for the root itself. It is also empty for a path that escapes the root (path
-        traversal), which is recorded in ``outside``.
+        The result is empty for the root itself. The result is also empty for a path that escapes the root
+        (path traversal), which is recorded in ``outside``.
         """
         text = raw if isinstance(raw, str) else decode_name(raw)
         self.budget.spend_name(text)

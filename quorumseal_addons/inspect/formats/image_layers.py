@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the layers of a container image, and stacks them into the file system that a container sees.
 
-Runtimes stack layers in two ways. Some unpack each layer on top of the previous ones, entry by entry, and
-follow the symbolic links that they find. Others unpack each layer into an empty directory, and let overlayfs
-merge the directories. This module rejects layers for which the two methods would leave different contents in
-a file, because an attacker could use them to hide that file from approvers.
+Container runtimes stack layers either by overwriting files or with overlayfs. Some runtimes unpack each layer
+on top of the previous ones, entry by entry, and follow the symbolic links that they find. Other runtimes
+unpack each layer into an empty directory, and let overlayfs merge the directories. This module rejects layers
+for which the two methods would leave different contents in a file, because an attacker could use such layers
+to hide that file from approvers.
 
 A *whiteout* is a layer entry that deletes a file of a lower layer. An *opaque directory* hides everything
 that the lower layers have in that directory.

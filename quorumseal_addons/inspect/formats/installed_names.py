@@ -2,9 +2,9 @@
 """Determines the names under which the files of an archive are compared with those of the previous release.
 
 Every name that is shortened could hide a move: the diff would show a file as unchanged although the installer
-now puts it somewhere else, or nowhere. Only two things are therefore left out. One is a directory that
-contains the whole archive, which is compared separately. The other is the version in the names of a wheel's
-own ``.dist-info`` and ``.data`` directories.
+now puts it somewhere else, or nowhere. Names therefore omit only a directory that contains the whole archive,
+and the version in a wheel's own ``.dist-info`` and ``.data`` directories. The name of the omitted top-level
+directory is compared separately.
 """
 
 import re
@@ -48,8 +48,9 @@ def check_npm_layout(files: Collection[str], top_directory: str) -> None:
 def check_wheel_layout(files: Collection[str]) -> None:
     """Reject a wheel with a ``.dist-info`` or ``.data`` directory other than its own.
 
-    pip installs from any directory whose name ends in ``.data``, and uv only from the wheel's own. Such a
-    directory inside ``purelib`` or ``platlib`` would be merged with the wheel's own during the installation.
+    pip installs from any directory whose name ends in ``.data``, but uv installs only from the wheel's own
+    ``.data`` directory. A ``.dist-info`` or ``.data`` directory inside ``purelib`` or ``platlib`` would be
+    merged with the wheel's own directory during the installation.
     """
     directories = {match[0] for match in map(_WHEEL_DIRECTORY.match, files) if match}
     stems = {directory.rpartition(".")[0] for directory in directories}
@@ -68,8 +69,8 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     """Return the paths where a wheel could install two files, so that one would overwrite the other.
 
     A wheel's ``data`` directory is the root of the environment, which contains the directories for libraries,
-    scripts, and headers. Their locations depend on the platform and the installer's options, so a data file
-    counts as a collision if its path merely ends with the path of such a file.
+    scripts, and headers. The locations of those directories depend on the platform and the installer's
+    options, so a data file counts as a collision if its path merely ends with the path of such a file.
     """
     places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
     for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):

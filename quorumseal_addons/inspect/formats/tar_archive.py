@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the subset of the tar format that common tools write and on which installers agree.
 
-Everything else is rejected, because an attacker could use it to install files that approvers never see. For
-example, npm skips a header that it considers invalid and then interprets the file's contents as more headers,
-whereas Python stops reading at that point. Python's ``tarfile`` is also unsuitable for untrusted input: it
-keeps every header in memory, follows offsets backward, and takes 30 seconds for a million files.
+Any tar feature outside that subset is rejected, because an attacker could use the feature to install files
+that approvers never see. For example, npm skips a header that it considers invalid and then interprets the
+file's contents as more headers, whereas Python stops reading at that point. Python's ``tarfile`` is also
+unsuitable for untrusted input: it keeps every header in memory, follows offsets backward, and takes 30
+seconds for a million files.
 """
 
 import hashlib
@@ -121,7 +122,8 @@ class TarEntry(Frozen):
 def is_tar(head: bytes) -> bool:
     """Return whether any reader could accept the first header's checksum. Old tars have no magic number.
 
-    This is more lenient than ``read_entries``, so that an unusual tar is rejected instead of overlooked.
+    This function is more lenient than ``read_entries``, so that an unusual tar is rejected instead of
+    overlooked.
     """
     declared = re.match(rb"[\s\0]*([0-7]+)", head[148:156])
     if len(head) < BLOCK or declared is None:
@@ -187,10 +189,12 @@ def read_tar(stream: BoundedStream, collector: FileCollector, *, below: str = ""
 def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
     """Reject an npm package with a file that npm may install under another name.
 
-    npm decodes an extended header chunk by chunk. If a character straddles two chunks, npm garbles a GNU long
-    name, and falls back from a pax name to the short one. An attacker can choose a name whose ordinary
-    truncation or transliteration is harmful, so the two names must be equal. A Python sdist with a
-    package.json is not exempt, because npm can install that too.
+    A tar entry can have a short name in its basic header and a full name in an extended header. npm decodes
+    each chunk of its input separately, so it misreads a full name in which a multibyte character spans two
+    chunks. After such a decoding error, npm garbles a GNU long name, or uses the short name instead of a pax
+    name. An attacker can choose a full name that is harmful when it is truncated or transliterated to a short
+    name, so a non-ASCII full name is accepted only if it is a pax name that equals the short name. A Python
+    sdist with a package.json is not exempt, because npm can install that too.
     """
     is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
     if is_npm and short_names:

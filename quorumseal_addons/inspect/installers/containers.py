@@ -57,7 +57,10 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
 
 
 def is_root(inventory: Inventory) -> bool:
-    """Return whether a container would start as root. An OCI artifact, which cannot be run, never does."""
+    """Return whether a container would start as root.
+
+    The result is False for an OCI artifact, which cannot be run.
+    """
     if ARTIFACT_TYPE in inventory.settings:
         return False
     user = inventory.settings.get("User", "").partition(":")[0].lstrip("+-0")  # Docker also reads +0 as 0.

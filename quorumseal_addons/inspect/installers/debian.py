@@ -73,8 +73,8 @@ def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, st
 def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
     """Yield the links of the previous release that dpkg keeps during an upgrade, instead of replacing them.
 
-    dpkg keeps a link where the new release has a directory or a conffile. It then writes the new files to the
-    link's target, which is not the location that the diff shows.
+    dpkg keeps a link where the new release has a directory or a conffile. dpkg then writes the new files to
+    the link's target, which is not the location that the diff shows.
     """
     if new.format is not ArchiveFormat.DEBIAN:
         return

@@ -28,8 +28,11 @@ class ExecutionHook(Frozen):
     when: str
     """A phrase that completes "New code that runs ..." in a finding."""
     is_install_script: bool = False
-    """Whether the hook runs when a package is installed. Unless ``is_on_request`` is set, a new hook is
-    reported with the code ``install-script`` if it does, and with the code ``autostart`` otherwise."""
+    """Whether the hook runs when a package is installed.
+
+    Unless ``is_on_request`` is set, a new hook is reported with the code ``install-script`` if the hook runs
+    during installation, and with the code ``autostart`` otherwise.
+    """
     command: str = ""
     """The command that the hook runs, as written in the artifact."""
     script: str = ""

@@ -82,9 +82,9 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
 def list_publish_settings(inventory: Inventory) -> set[str]:
     """Return the settings in package.json that ``npm publish`` obeys or passes on to the registry.
 
-    ``publishConfig`` can contain any npm option. For example, a proxy there receives the publishing token.
-    ``dist`` and keys with a leading underscore are normally written by the registry, and installers trust
-    them.
+    ``publishConfig`` can contain any npm option. For example, a proxy that is set in ``publishConfig``
+    receives the publishing token. ``dist`` and keys with a leading underscore are normally written by the
+    registry, and installers trust them.
     """
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     config = manifest.get("publishConfig")
@@ -118,8 +118,9 @@ def _describe_setting(key: str, value: object) -> str:
 def find_platform_packages(inventory: Inventory) -> set[str]:
     """Return the scoped optional dependencies that have exactly the same version as the package itself.
 
-    Packages use these for their platform-specific binaries. A new one in a scope that is already in use needs
-    no warning, because an attacker who can publish in that scope could change an existing one instead.
+    Packages use such optional dependencies for their platform-specific binaries. A new platform package in an
+    npm scope that is already in use needs no warning, because an attacker who can publish in that scope could
+    change an existing package instead.
     """
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     parts = as_object(manifest.get("optionalDependencies")).items()

@@ -130,7 +130,8 @@ def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: 
 def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
     """Yield the signed file and any other files that the script created in the same directory.
 
-    The script saw a sanitized file name. The results are named as if it had seen the approved ``name``.
+    The signing script received the file under a sanitized name. The results are named as if the script had
+    received the approved ``name``.
     """
     require(copy.is_file(), "sign.script", removed=name)
     parent, slash, last = name.rpartition("/")

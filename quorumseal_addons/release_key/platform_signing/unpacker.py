@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A child process that parses an untrusted tar archive, so that the process with the key does not have to.
 
-For each file, the process writes one line of JSON with the name and size, followed by the content. It
-receives no keys or secrets, and a resource limit prevents it from opening any file after startup.
+For each file, the process writes one line of JSON with the name and size, followed by the content. The
+process receives no keys or secrets, and a resource limit prevents it from opening any file after startup.
 """
 
 import json

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Distributed key generation (DKG) and resharing, based on the SimplPedPop protocol.
 
-Each dealer splits a secret into shares for all holders, and the private key is the sum of the dealers'
-secrets. That sum is never computed on any computer. For a new key, every holder is a dealer and contributes a
-random secret. For a reshare, a threshold number of the old holders split their existing shares among the new
-holders, so the public key stays the same.
+Each *dealer*, a participant who contributes to the key, splits a secret into shares for all holders, and the
+private key is the sum of the dealers' secrets. The private key is never computed on any computer. For a new
+key, every holder is a dealer and contributes a random secret. For a reshare, a threshold number of the old
+holders split their existing shares among the new holders, so the public key stays the same.
 
-Shares are encrypted to the holders' agent keys, so every object in this module can be public. A holder
-recomputes their share from the public record of the DKG and their private agent key.
+Each share is encrypted to the public key of its holder's agent (the Quorumseal program on the holder's
+computer), so every object in this module can be public. A holder recomputes their share from the public
+record of the DKG and their agent's private key.
 """
 
 from collections.abc import Callable, Iterator
@@ -78,7 +79,10 @@ class DkgParams(JsonObject):
     session: Hash
     """A random session ID, which prevents a contribution from being replayed in another session."""
     old_holders: tuple[Participant, ...] = ()
-    """The dealers who reshare an existing key. This is empty for a new key, for which all holders deal."""
+    """The dealers who reshare an existing key.
+
+    The list is empty for a new key, to which all holders contribute.
+    """
 
     def __post_init__(self) -> None:
         names = {participant.name for participant in self.holders}
@@ -135,7 +139,7 @@ class ThresholdKey(JsonObject):
 
     @property
     def digest(self) -> str:
-        """The digest that identifies this set of shares. It does not cover the confirmations."""
+        """The digest that identifies this set of shares. The digest does not cover the confirmations."""
         contributions: list[JsonValue] = [contribution.to_json() for contribution in self.dealings]
         return digest_of(write_json({"plan": self.plan.to_json(), "dealings": contributions}))
 

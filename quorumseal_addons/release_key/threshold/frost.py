@@ -39,7 +39,7 @@ class ThresholdKeyError(QuorumsealError):
 
 
 def write_scalar(number: int) -> bytes:
-    """Encode an integer as a scalar. This is not constant-time, so the integer must not be secret."""
+    """Encode an integer as a scalar. The encoding is not constant-time, so the integer must be public."""
     return (number % ORDER).to_bytes(_BYTES, "little")
 
 

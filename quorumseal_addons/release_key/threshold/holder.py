@@ -2,10 +2,11 @@
 """The agent's side of a threshold key: responds to the coordinator's signing and DKG requests.
 
 The coordinator is not trusted. The agent signs only messages that it derives itself from a release that is
-valid in its own replica of the log. It deals and confirms shares only for agents that the policy lists.
+valid in its own replica of the log. The agent distributes and confirms key shares only for agents that the
+policy lists.
 
-The files that a holder keeps in the agent home directory contain no unencrypted secrets. The key share is
-decrypted from them with the private agent key.
+The files that a holder keeps in the agent home directory contain no unencrypted secrets. The holder's key
+share is stored only in encrypted form, and the holder's agent decrypts the share with its own private key.
 """
 
 import os
@@ -89,7 +90,8 @@ class StoredShares:
 def _agreement(policy: Policy, old: ThresholdKey) -> bytes:
     """Return the content of the agreement file, which is valid for only one policy.
 
-    Otherwise, an old agreement would apply again if a holder were removed and later added back.
+    If the agreement were not tied to one policy, an old agreement would apply again if a holder were removed
+    and later added back.
     """
     return f"{policy.digest} {old.digest}".encode()
 
@@ -176,8 +178,9 @@ class KeyShareHolder:
     def _compare(self, received: ThresholdKey | None, policies: list[Policy]) -> HolderResponse:
         """Synchronize this agent's record of the key with the coordinator's record.
 
-        The agent returns its own record if the coordinator's is missing or older. Otherwise, the agent stores
-        the coordinator's record, or deletes its own if a newer record no longer lists the agent as a holder.
+        The agent returns its own record if the coordinator's is missing or older. If the coordinator's record
+        is at least as new, the agent stores that record, or deletes its own record if a newer record no
+        longer lists the agent as a holder.
         """
         own_record = self._record if self._record and is_in_use(self._record, policies[-1]) else None
         if own_record and (received is None or is_newer(own_record, received, policies)):

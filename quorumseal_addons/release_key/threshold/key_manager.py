@@ -183,7 +183,8 @@ class ThresholdKeyManager:
     def _sync_records(self, policy: Policy, key: str, names: Collection[str]) -> None:
         """Send the key's record to holders who lack it, and store any newer record that they return.
 
-        This delivers new shares to the holders, and recovers the record after a database restore.
+        Exchanging the records delivers new shares to the holders, and recovers the record after a database
+        restore.
         """
         record, now = self._find_key(key), time.monotonic()
         digest = record and record.digest

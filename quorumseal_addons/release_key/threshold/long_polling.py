@@ -141,8 +141,8 @@ class HolderPollQueue:
     ) -> dict[Participant, HolderResponse]:
         """Send a request to the given polls, and return the unverified responses in order of arrival.
 
-        A holder who does not respond in time is omitted. So is an agent that was restarted, because its next
-        poll contains no response.
+        A holder who does not respond in time is omitted. An agent that was restarted is also omitted, because
+        its next poll contains no response.
         """
         awaited, serialized = dict[Future[HolderResponse | None], Participant](), write_message(request)
         with self._changed:

@@ -90,8 +90,8 @@ def _ask_all(
 ) -> Mapping[Participant, HolderResponse]:
     """Send a request to all of ``holders``, and raise an error unless every holder complies.
 
-    An accusation of sending an invalid share counts only if it names a dealer. Otherwise, one holder could
-    put the blame on all other holders.
+    An accusation of sending an invalid share counts only if it names a dealer. Without this restriction, one
+    holder could put the blame on all other holders.
     """
     taken = polls.take(holders, len(holders), seconds=HOLDERS_SECONDS)
     if not taken:
@@ -154,7 +154,10 @@ class ThresholdSigner:
         self._record, self._holders, self._needed = record, holders, needed
         self._polls, self._request = polls, request
         self.faults: dict[Participant, HolderFailure] = {}
-        """The holders who timed out, refused, or sent invalid data. They are skipped for this release."""
+        """The holders who timed out, refused, or sent invalid data.
+
+        Failed holders are not asked again to sign this release.
+        """
         self.honest = set[Participant]()
         """The holders who contributed to a valid signature."""
         self._delays = defaultdict[Participant, float](float)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The messages that the coordinator and key share holders exchange. Neither side trusts the other."""
+"""The messages that the coordinator and key share holders exchange.
+
+The coordinator and the holders do not trust each other's messages.
+"""
 
 from typing import Annotated, Final, TypeAlias
 

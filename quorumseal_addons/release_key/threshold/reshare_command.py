@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal release-key reshare``, which moves a threshold key to a new set of holders.
 
-A reshare needs the explicit agreement of existing key share holders. Otherwise, the policy administrators
-could appoint holders whom they control, and so obtain the key permanently.
+A reshare needs the explicit agreement of existing key share holders. Without the holders' agreement, the
+policy administrators could appoint holders whom they control, and so obtain the key permanently.
 """
 
 import sys
