@@ -16,6 +16,10 @@ def sigstore_bundle(envelope: Envelope, key: PublicKey) -> bytes:
     (signature,) = (signature for signature in envelope.signatures if signature.keyid == key.id)
     # Sigstore's libraries ignore a signature unless its keyid is the key's OpenSSH fingerprint.
     renamed = Signature(keyid=key.fingerprint, sig=signature.sig)
-    material = {"publicKey": {"hint": key.fingerprint}}
-    dsse_envelope = replace(envelope, signatures=(renamed,)).to_json()
-    return write_json({"mediaType": BUNDLE, "verificationMaterial": material, "dsseEnvelope": dsse_envelope})
+    return write_json(
+        {
+            "mediaType": BUNDLE,
+            "verificationMaterial": {"publicKey": {"hint": key.fingerprint}},
+            "dsseEnvelope": replace(envelope, signatures=(renamed,)).to_json(),
+        }
+    )
