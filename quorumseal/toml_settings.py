@@ -48,4 +48,4 @@ def parse_toml(text: str, *, allow_dates: bool = False) -> dict[str, JsonValue]:
     try:
         return {name: convert(value, name) for name, value in tomllib.loads(text).items()}
     except (ValueError, RecursionError) as error:
-        raise FormatError(f"it is not TOML: {error}") from None
+        raise FormatError(f"the file is not TOML: {error}") from None

@@ -88,7 +88,8 @@ class HighWaterMark:
                 self._count, self.reached = count, checkpoint
         elif any(slots):
             raise self._unusable(
-                "is damaged", "If you are sure that the database was not rolled back, move this file away."
+                "is damaged",
+                "If you are sure that the database was not rolled back, move the high-water mark file away.",
             )
 
     def raise_to(self, checkpoint: Checkpoint) -> None:
@@ -308,7 +309,7 @@ def _find_wait(transaction: Transaction, head: LogHead | None) -> UserFacingErro
     return UserFacingError(
         "log.restored",
         f"the database was restored or moved, and these witnesses have not connected: {names_text(awaited)}",
-        'Ask each of them to run a command such as "quorumseal list". If someone cannot, see your options:',
+        'Ask each witness to run a command such as "quorumseal list". If a witness cannot, see your options:',
         command="quorumseal coordinator restore",
         facts={"awaited": tuple(awaited)},
     )

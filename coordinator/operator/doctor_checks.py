@@ -82,7 +82,8 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
         health = fetch_health(settings)
     except TimeoutError:
         yield failed_check(
-            "The coordinator is running but does not respond", "Kill its process, and restart it."
+            "The coordinator is running but does not respond",
+            "Kill the coordinator's process, and restart the coordinator.",
         )
         return
     if health is not None:
@@ -204,7 +205,9 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
         says = f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"
         if is_new_log:
-            yield warning(says, 'Ask each of them to run the "quorumseal join" command that restore printed.')
+            yield warning(
+                says, 'Ask each administrator to run the "quorumseal join" command that restore printed.'
+            )
         else:
             yield warning(says, "Ask them to run", "quorumseal policy sign")
         if proposal.policy.log.key not in settings.public_log_keys():
@@ -256,7 +259,7 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
     says = f"The TLS certificate is valid until {day_text(tls.expires)}"
     if tls.expires - at <= _CERTIFICATE_NOTICE:
         yield (warning if at < tls.expires else failed_check)(
-            says, "Replace its files. No restart is needed."
+            says, "Replace the certificate and key files. No restart is needed."
         )
     elif not tls.is_self_signed:
         yield passed_check(says)

@@ -207,7 +207,9 @@ def _choose_addresses(layout: DataDirOptions) -> tuple[str, str]:
     listen = layout.listen or (first if is_loopback(first) else f"0.0.0.0:{port_of(first)}")
     if layout.address is None and host_of(listen) in LOOPBACK_BY_WILDCARD:
         reason = "Invitations need the coordinator's public address, but --address was not specified"
-        raise UserFacingError("usage.arguments", reason, "Add it, as in --address coordinator.acme.example.")
+        raise UserFacingError(
+            "usage.arguments", reason, "Specify the address, as in --address coordinator.acme.example."
+        )
     if port_of(listen) == 0:
         if layout.address is not None:
             reason = "--address cannot be used when --listen has port 0"

@@ -249,9 +249,9 @@ def _incomplete(description: str, lost: str) -> UserFacingError:
         "backup.behind_status",
         f"{description} contains {lost} that the database does not have",
         "The coordinator has stopped writing, and any proposal for a new log has been withdrawn. If no "
-        "member has the missing entries, move that file away, repeat this command with --no-status, and "
-        "then immediately repeat the lost decisions. Otherwise, ask a member for a newer log export "
-        '("quorumseal fetch --log FILE"), and restore it:',
+        "member has the missing entries, move that status file away, repeat this command with "
+        "--no-status, and then immediately repeat any lost revocations, holds, and policy changes. "
+        'Otherwise, ask a member for a newer log export ("quorumseal fetch --log FILE"), and restore it:',
         command=RESTORE,
     )
 
@@ -260,5 +260,5 @@ def _unverifiable(description: str) -> UserFacingError:
     return UserFacingError(
         "backup.unusable",
         f"{description} cannot be verified as a status file of this organization",
-        "Replace that file with the status.json that your users download, and run this command again.",
+        "Replace the invalid file with the status.json that your users download, and run this command again.",
     )

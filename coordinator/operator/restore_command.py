@@ -127,7 +127,7 @@ def run(options: Options) -> int:
             organisation = read_settings(directory).organisation
         else:
             reason = "A new data directory or database needs a backup or a log export, but none was specified"
-            next_step = "Specify one as FILE, or select the existing data directory with --data-dir."
+            next_step = "Specify a backup or log export as FILE, or an existing directory with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(options, files)
         if has_settings:
@@ -149,7 +149,7 @@ def run(options: Options) -> int:
             raise UserFacingError(
                 "usage.settings",
                 f"{shell_quote(str(directory.path))} does not contain the coordinator's settings and log key",
-                "Copy the settings and keys back into it. If they are permanently lost, propose a new log:",
+                "Copy the settings and keys back there. If they are permanently lost, propose a new log:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return ExitCode.DONE
@@ -169,7 +169,7 @@ def _require_status_file(options: Options, files: Sequence[Path]) -> None:
     raise UserFacingError(
         "usage.arguments",
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
-        "If you cannot get that file, add --no-status. Otherwise, download it from where your users get it, "
+        "If you cannot get status.json, add --no-status. Otherwise, download it from where your users do, "
         "save it in the current directory, and run:",
         command=f"quorumseal coordinator restore {' '.join(map(shell_quote, arguments))}",
     )
@@ -190,7 +190,7 @@ def _choose_settings(
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
         file = shell_quote(str(directory.settings_file))
         reason = f"{file} already exists, so --database is the only setting that this command can change"
-        next_step = "Edit that file, or specify a new directory with --data-dir."
+        next_step = "Edit the settings file, or specify a new directory with --data-dir."
         raise UserFacingError("usage.arguments", reason, next_step)
     if organisation != settings.organisation:
         reason = (
@@ -319,7 +319,7 @@ def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str])
     names = names_text(awaited, limit=len(awaited))
     screen.say(Severity.WAITING, f"These witnesses have not connected since the restore: {names}.")
     screen.add(
-        "The coordinator is read-only until they do. Once it is running, ask each witness to run any "
+        "The coordinator is read-only until they connect. Once it is running, ask each witness to run any "
         'command that connects to it, such as "quorumseal list".'
     )
     screen.line()
@@ -374,7 +374,7 @@ def _report_new_log(
         "Send each member their command. It points their agent to this server and shows what to sign."
     )
     draw_invitations(screen, lines.values())
-    screen.command("Read the new log key's fingerprint to them:", key)
+    screen.command("Read the new log key's fingerprint to the administrators:", key)
     screen.line()
     screen.command("Start the coordinator before they join:", settings.directory.command("coordinator run"))
 

@@ -37,7 +37,7 @@ def store_first_policy_draft(transaction: Transaction, settings: CoordinatorSett
     organisation, initial_signers = read_initial_signers(policy_file, path)
     if organisation != settings.organisation:
         reason = f"{shell_quote(path)} is for {organisation}, not for {settings.organisation}"
-        raise UserFacingError("usage.settings", reason, "Correct the organization's name in that file.")
+        raise UserFacingError("usage.settings", reason, "Correct the organization's name in the policy file.")
     log_key = settings.public_log_keys()[0]
     store_bootstrap_config(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)
     return initial_signers

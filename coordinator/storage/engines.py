@@ -135,7 +135,10 @@ class Engines:
             if (session := read_lock_holder(connection)) is not None:
                 query = f"SELECT pg_terminate_backend({session.pid})"
                 return CannotWriteError(str(session), f"To end that session, run this SQL: {query}")
-        return CannotWriteError("another session has locked the log", "Wait for it. It may be pg_dump.")
+        return CannotWriteError(
+            "another session has locked the log",
+            "Wait for that session to finish. It may be a backup by pg_dump.",
+        )
 
 
 def read_url(database: str) -> URL:

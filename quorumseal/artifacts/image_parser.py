@@ -195,7 +195,7 @@ def digest_in(descriptor: object) -> str:
     """Return the SHA-256 digest in an unparsed OCI descriptor."""
     digest = read_object(descriptor, *_DESCRIPTOR_FIELDS).get("digest")
     if not isinstance(digest, str) or not _DIGEST.fullmatch(digest):
-        refuse_image("it names one of its parts by something other than a SHA-256 digest")
+        refuse_image("it refers to a manifest or blob by something other than a SHA-256 digest")
     return digest
 
 
@@ -203,7 +203,7 @@ def read_descriptor(value: Any) -> Descriptor:
     """Parse an OCI descriptor. Refuse content that is hosted elsewhere or differs from an embedded copy."""
     digest, media_type, size = digest_in(value), value.get("mediaType"), value.get("size")
     if not isinstance(media_type, str) or type(size) is not int or not 0 <= size < _MAX_BLOB_BYTES:
-        refuse_image("one of its parts has no valid media type or size")
+        refuse_image("one of its manifests or blobs has no valid media type or size")
     if value.get("urls") or "foreign" in media_type or "nondistributable" in media_type:
         raise ImageError(
             "image.foreign_layer",
@@ -211,7 +211,7 @@ def read_descriptor(value: Any) -> Descriptor:
             "Push the image with all its layers (dockerd: --allow-nondistributable-artifacts).",
         )
     if (embedded := value.get("data")) and not _is_embedded_copy(embedded, digest):
-        refuse_image("it embeds data that differs from the part that the data represents")
+        refuse_image("it embeds a copy of a manifest or blob that differs from the original")
     annotations = tuple(_read_text_map(value.get("annotations")).items())
     return Descriptor(media_type=media_type, digest=digest, size=size, annotations=annotations)
 
@@ -329,7 +329,7 @@ def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
     """Load the document that a descriptor refers to, and verify its digest and size."""
     data = fetch(descriptor)
     if (digest_of(data), len(data)) != (descriptor.digest, descriptor.size):
-        refuse_image("one of its parts does not have the declared digest and size")
+        refuse_image("one of its manifests or blobs does not have the declared digest and size")
     return data
 
 

@@ -31,9 +31,21 @@ _LOG_IN: Final = "Log in to the service again, with permission to sign with this
 # Each row has a pattern for the name of the library's exception, a description, and a next step.
 _FAILURES: Final = (
     ("^Stalled", "did not respond in time", _DIAGNOSE),
-    ("VaultDown", "is sealed or down", "Have the service unsealed or restarted, and try again."),
-    ("SSL", "has an untrusted TLS certificate", "Specify its CA certificate, for example in VAULT_CACERT."),
-    ("Connect|Unavailable|ServiceRequest", "cannot be reached", "Check its URL, for example in VAULT_ADDR."),
+    (
+        "VaultDown",
+        "is sealed or down",
+        "Ask the service's administrator to unseal or restart it, and try again.",
+    ),
+    (
+        "SSL",
+        "has an untrusted TLS certificate",
+        "Specify the service's CA certificate, for example in VAULT_CACERT.",
+    ),
+    (
+        "Connect|Unavailable|ServiceRequest",
+        "cannot be reached",
+        "Check the service's URL, for example in VAULT_ADDR.",
+    ),
     ("Forbidden|403|Denied|[Aa]uth|Credential|^ClientError", "denied permission to sign", _LOG_IN),
     ("Invalid|NotFound|Disabled", "has no such active key or version", "Check the key's name and version."),
     # Vault reports a retired key version as an internal server error.

@@ -63,7 +63,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "release_key_in_first_policy": ("A release key can be added only after the organization has been created",
         "Remove [[release_key]] from the policy for now."),
     "release_key_unknown_product": ("A release key lists {product}, which has no release rule", _CORRECT),
-    "duplicate_release_key": ("There are {count} release keys for {product}", "List it under only one key."),
+    "duplicate_release_key": ("There are {count} release keys for {product}", "List the product only once."),
     "one_role_holds_key": ("The {count} holders in the {role} role could sign with the release key without "
         "anyone else", _MORE_HOLDERS),
     "passkey_users_hold_key": ("The {count} holders who have passkeys could sign with the release key "

@@ -49,7 +49,10 @@ def key_text(key: Key) -> str:
 def release_key_text(listed: ReleaseKey) -> str:
     """Describe which products a release key signs, with a warning if it signs more than one."""
     text = f"{key_text(listed.key)} signs {all_of(listed.products or ['nothing'])} for other tools."
-    warning = " To those tools, whoever can release one of these products can release all of them."
+    warning = (
+        " Tools that verify only this key cannot tell these products apart, so whoever can release one of "
+        "them can release all of them."
+    )
     return text + warning if len(listed.products) > 1 else text
 
 

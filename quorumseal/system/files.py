@@ -124,7 +124,7 @@ def _writing(path: str) -> Iterator[None]:
         yield
     except OSError as error:
         reason = f"{shell_quote(path)} cannot be written: {error.strerror}"
-        next_step = "Check that its directory exists and that you have permission to write there."
+        next_step = "Check that the file's directory exists and that you have permission to write there."
         raise UserFacingError("usage.file", reason, next_step) from None
 
 

@@ -43,7 +43,7 @@ def read_all_settings(file: Path) -> dict[str, JsonValue]:
     try:
         return parse_toml(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
     except UnicodeDecodeError:
-        raise _settings_error(file, FormatError("it is not UTF-8 text")) from None
+        raise _settings_error(file, FormatError("the file is not UTF-8 text")) from None
     except FormatError as error:
         raise _settings_error(file, error) from None
 
@@ -53,7 +53,11 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = describe_settings_error(str(file), f"[{name}] is not a known table")
-            fix = f"Rename it to one of these, then restart: {', '.join(known)}." if known else "Remove it."
+            fix = (
+                f"Rename the table to one of these, then restart: {', '.join(known)}."
+                if known
+                else "Remove the table."
+            )
             raise UserFacingError("usage.settings", reason, fix)
 
 

@@ -71,4 +71,4 @@ def describe_settings_error(file_name: str, detail: str) -> str:
     """
     detail = re.sub(r"^document(\.|(?=\[))", "", detail)
     detail = re.sub(r"^rule\[(\d+)\]\.?", lambda match: f"rule {int(match[1]) + 1}, ", detail)
-    return f"{shell_quote(file_name)} has an error: {visible(detail)}"
+    return f"Invalid setting in {shell_quote(file_name)}: {visible(detail)}"

@@ -125,7 +125,7 @@ def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer,
         outcome = f". If no one vetoes it, its bundle will be published after that time, {_ONCE_WITNESSED}"
         return f"can be vetoed until {time_text(request.commits_at)}{'' if brief else outcome}"
     if request.is_in_veto_window:
-        return "has its quorum, and can take effect at any moment unless someone vetoes it"
+        return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
     remaining = distance_text(request.deadline, at=record.as_of).removeprefix("just ")
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
     if not request.awaits:

@@ -120,7 +120,9 @@ def read_transfer_file(path: str) -> Iterator[Item]:
 
 def _damaged(path: str) -> UserFacingError:
     reason = f"{shell_quote(path)} is damaged or incomplete"
-    return UserFacingError("transfer.damaged", reason, "Copy it again from the computer that created it.")
+    return UserFacingError(
+        "transfer.damaged", reason, "Copy the file again from the computer that created it."
+    )
 
 
 def _write_item(item: Item) -> dict[str, JsonValue]:

@@ -64,11 +64,11 @@ def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -
     if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
         reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"
         raise UserFacingError(
-            "usage.arguments", reason, "To see it, run quorumseal doctor on the coordinator."
+            "usage.arguments", reason, 'To see the value to use, run "quorumseal doctor" on the coordinator.'
         )
     token = os.environ.get("QUORUMSEAL_TOKEN") or _fetch_github_token(params.audience)
     if not re.fullmatch(rf"[\w.-]{{1,{_MAX_TOKEN_BYTES}}}", token, re.ASCII):
-        raise _no_token("the value that it was given is not a valid token")
+        raise _no_token("the value that the job received is not a valid token")
     authorization = f"Job {params.product}@{params.version} {token}"
     try:
         start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message)

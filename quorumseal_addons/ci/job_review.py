@@ -39,7 +39,7 @@ def check_job(
     job, notes = find_job(settings, request.product), require_readable(request_notes(request))
     exceeds_token = request.action is not Action.RELEASE or notes.reason or notes.supersedes
     if request.signer != job.machine or exceeds_token:
-        raise _error("The request contains more than a job is allowed to request")
+        raise _error("The request contains more than a CI job is allowed to request")
     if TOKEN_FILE not in evidence:
         raise _error("The job's token is missing")
     # Otherwise, the coordinator could add a report to the request and show it to only some approvers.

@@ -112,11 +112,11 @@ def open_token(
     tag = f"refs/tags/v{version}"
     directory = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
     expected_claims = (
-        ("iss", job.issuer, "is from another issuer than the one in the policy"),
-        (repository, job.repository_id, "is from another repository than the one in the policy"),
+        ("iss", job.issuer, "is from a different issuer than the one in the policy"),
+        (repository, job.repository_id, "is from a different repository than the one in the policy"),
         (event, "push", "is from a job that was not triggered by a push"),
         (ref, tag, f"is not for the tag v{version}"),
-        (workflow, f"{directory}/{job.workflow}@{tag}", f"is from another workflow than {job.workflow}"),
+        (workflow, f"{directory}/{job.workflow}@{tag}", f"is from a workflow other than {job.workflow}"),
     )
     try:
         claims = _open_claims(token, keys)
@@ -196,7 +196,7 @@ def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
 
 
 def _error(
-    cause: str, reason: str, next_step: str = "To see what the policy allows, run quorumseal policy show."
+    cause: str, reason: str, next_step: str = 'To see what the policy allows, run "quorumseal policy show".'
 ) -> Exception:
     """Return a ``job.token`` error. If the coordinator raises it, the job receives only the ``cause``."""
     return UserFacingError("job.token", reason, next_step, facts={"cause": cause})

@@ -101,7 +101,11 @@ def _open(
         require(allow_demo or not is_demo(ceremony.policy), "release.demo")
     if ceremony.until is not None:
         reason = "Cannot export the approvals of a break-glass release, because the release is temporary"
-        raise UserFacingError("release.provisional", reason, "Export the bundle of its ratification instead.")
+        raise UserFacingError(
+            "release.provisional",
+            reason,
+            "Export the approvals after the release has been ratified (approved under the regular rule).",
+        )
     return ceremony, approvals_of(ceremony, read_file(data, Bundle).entries)
 
 

@@ -89,7 +89,7 @@ class RegistryExporter:
         schemes = (IMAGE_SCHEME, "https://")
         self._allowlist = Allowlist(
             prefixes=tuple(scheme + prefix for prefix in self._prefixes for scheme in schemes),
-            advice='If you trust it, add "{place}" to registries under [images] in coordinator.toml.',
+            advice='If you trust "{place}", add it to registries under [images] in coordinator.toml.',
         )
         self._write_lock = Lock()  # Concurrent writes lose entries in a registry without the referrers API.
         self._awaited: set[str] = set()

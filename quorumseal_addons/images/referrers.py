@@ -173,7 +173,10 @@ def _update_tag(
         if len(document.data) > MAX_MANIFEST_BYTES:
             document = write([add] if add else [])
         repository.push_manifest(tag, document)
-    raise ImageError("image.unreachable", f"{repository} keeps losing {tag}, possibly to another writer")
+    raise ImageError(
+        "image.unreachable",
+        f"{repository} does not keep the updated tag {tag}, possibly because another program overwrites it",
+    )
 
 
 def _entries_of_tag(found: FetchedManifest | None, list_field: str) -> list[dict[str, Any]] | None:

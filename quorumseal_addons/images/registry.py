@@ -93,7 +93,7 @@ class Allowlist(Frozen):
     prefixes: tuple[str, ...]
     """``oci://HOST/PATH`` allows repositories. ``https://HOST/PATH`` allows an internal server to which
     a registry redirects its clients for tokens or layers."""
-    advice: str = 'If you trust it, add "{url}" to fetch in your agent.toml.'
+    advice: str = 'If you trust the host, add "{url}" to the fetch setting in your agent.toml.'
     """A template that tells the user how to allow a URL. ``{place}`` is ``{url}`` without the scheme."""
 
     def explain_error(self, reason: str, url: str) -> ImageError:

@@ -186,7 +186,9 @@ class ChannelDispatcher:
             name for name in members(state) if not any(channel.reaches(name) for channel in channels)
         ):
             reason = f"{names_text(unreachable)} would not be notified of a break-glass release"
-            next_step = "Add them under [notifications], and restart the coordinator."
+            next_step = (
+                "Add these people under [notifications] in coordinator.toml, and restart the coordinator."
+            )
             raise UserFacingError("notification.unreached", reason, next_step)
 
     def _notify_about_release(self, release: str, since: datetime) -> datetime | None:

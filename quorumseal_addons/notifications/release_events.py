@@ -113,7 +113,7 @@ class ReleaseEvents:
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             times = reminder_times(since, verdict.until, find_calendar(self._state))
-            outlook = "Unless it is revoked, it is valid again when the hold ends."
+            outlook = "Unless the release is revoked, it becomes valid again when the hold ends."
             at = newest_of(since, times, at=self._record.as_of)
             about, paragraphs = f"{notice.about} {verdict.until}", (*notice.paragraphs, outlook)
             return replace(notice, about=about, round=str(at), at=at, paragraphs=paragraphs)

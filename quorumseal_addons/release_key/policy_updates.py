@@ -139,7 +139,10 @@ class PolicySender:
                 raise _not_confirmed(failures[0].reason, failures[0].next_step)
             if unconfirmed := find_unconfirmed_keys(state, receipts.values()):
                 cause = f"No command under [{TABLE}] in coordinator.toml uses {fingerprint(unconfirmed[0])}"
-                raise _not_confirmed(cause, 'Add the settings that "quorumseal release-key create" printed.')
+                raise _not_confirmed(
+                    cause,
+                    'Add the settings that "quorumseal release-key create" printed to coordinator.toml.',
+                )
         self._progress = state.policy.digest, receipts
 
     def _has_new_policy(self) -> bool:

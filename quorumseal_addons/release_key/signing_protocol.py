@@ -85,7 +85,7 @@ def read_command(settings_file: Path, product: str) -> Sequence[str]:
     if command := commands.get(product) or commands.get("command"):
         return command
     reason = f"The policy has a release key, but coordinator.toml has no command under [{TABLE}]"
-    next_step = 'Add the settings that "quorumseal release-key create" printed.'
+    next_step = 'Add the settings that "quorumseal release-key create" printed to coordinator.toml.'
     raise UserFacingError("usage.settings", reason, next_step)
 
 

@@ -61,7 +61,7 @@ def run(options: Options) -> int:
             _draw(context, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
             if context.agent.state.policy.expires <= now():
                 context.screen.say(Severity.CRITICAL, "The policy has expired, so nothing can be released.")
-                label = "A policy administrator must renew it by running:"
+                label = "To renew the policy, an administrator must run:"
                 context.screen.command(label, context.command("policy edit --renew"))
     return ExitCode.DONE
 

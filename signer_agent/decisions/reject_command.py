@@ -25,7 +25,7 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    help_text = "why you reject the request (visible to all signers and auditors)"
+    help_text = "why you are rejecting the request (visible to all signers and auditors)"
     parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help=help_text)
     add_statement_options(parser)
 

@@ -50,7 +50,9 @@ def prepare_home(
     has_root = home.read_trust() is not None and not is_air_gapped
     if choice.is_new and has_root and not _is_enrolled_by(home, invitation):
         reason = f"Cannot create a new key, because {directory} already has keys and joining again keeps them"
-        raise UserFacingError("usage.home", reason, "If they are lost or stolen, move that directory first.")
+        raise UserFacingError(
+            "usage.home", reason, "If the keys are lost or stolen, move the directory away, and join again."
+        )
     certificate, signs = (
         (None, True) if is_air_gapped else _contact_coordinator(invitation, is_new=not earlier)
     )

@@ -163,7 +163,7 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
         print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
     elif agent.is_air_gapped:
         screen.say(Severity.WAITING, TRANSFER_HINT)
-        label = 'To continue, bring back a log export from their "quorumseal fetch --log", and run:'
+        label = 'To continue, bring back the file from a colleague\'s "quorumseal fetch --log", and run:'
         screen.command(label, agent.home.command("join --from FILE --out FILE"))
     else:
         screen.say(
@@ -214,11 +214,13 @@ def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None
         subcommand = "sign"
     elif state.blocked & {key.id for key in keyring.keys_of(name)}:
         subcommand = "sign --since TIME"
-        screen.line("Also tell them the last TIME at which you are sure that your old keys were safe.")
+        screen.line(
+            "Also tell the administrators the last TIME at which you are sure that your old keys were safe."
+        )
     else:
         subcommand = f"edit --add {name}"
     hint = " (with --machine for a machine signer)" if name not in keyring.signing else ""
-    screen.command(f"To propose the change, one of them runs{hint}:", f"quorumseal policy {subcommand}")
+    screen.command(f"To propose the change, an administrator runs{hint}:", f"quorumseal policy {subcommand}")
 
 
 def _own_json(agent: Agent) -> dict[str, object]:

@@ -156,7 +156,9 @@ class JoinConfirmation:
         organisation, first_root = self._agent.settings.organisation, state.signed.root_digests[0]
         if state.root.organisation != organisation:
             reason = f"This coordinator serves the log of {state.root.organisation}, not of {organisation}"
-            raise UserFacingError("join.other", reason, "Ask its operator for a new invitation.")
+            raise UserFacingError(
+                "join.other", reason, "Ask the coordinator's operator for a new invitation."
+            )
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_existing(state)
         elif self._code is not None:
@@ -174,7 +176,9 @@ class JoinConfirmation:
         """Ask a user who joins an existing organization to confirm its current policy and log."""
         if self._shown is not None:
             reason = "The coordinator's log starts with a different policy from the one that you were shown"
-            raise UserFacingError("join.changed", reason, "Do not trust it, and warn your colleagues.")
+            raise UserFacingError(
+                "join.changed", reason, "Do not trust this coordinator, and warn your colleagues."
+            )
         check_size(state.root, state.policy)
         screen, name, expiry = self._screen, self._agent.settings.name, expiry_text(state.policy.expires)
         screen.say(Severity.WAITING, f"Join {state.root.organisation}? Its policy expires on {expiry}.")

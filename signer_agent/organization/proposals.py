@@ -99,10 +99,12 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
     root = agent.state.root
     if not _own_sources(agent, root.keys):
         reason = f"This agent has no administrator's key, and a policy change requires {root_text(root)}"
-        raise UserFacingError("proposal.not_yours", reason, "Ask one of them to run this command.")
+        raise UserFacingError("proposal.not_yours", reason, "Ask a policy administrator to run this command.")
     if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
         reason = "You cannot propose a change that removes all of this agent's keys from the root of trust"
-        raise UserFacingError("proposal.not_yours", reason, "Have a remaining administrator propose it.")
+        raise UserFacingError(
+            "proposal.not_yours", reason, "Ask one of the remaining administrators to propose the change."
+        )
 
 
 def show_and_sign(
@@ -144,8 +146,8 @@ def show_and_sign(
     if yes and review.unproven:
         raise UserFacingError(
             "proposal.unproven",
-            "Nothing was signed, because --yes cannot invalidate releases that only lack evidence of their"
-            f" date: {names_text(review.unproven)}",
+            "Nothing was signed, because --yes cannot invalidate releases merely because there is no"
+            f" evidence of their date: {names_text(review.unproven)}",
             "Ask an administrator who was online before the theft to draft the revocation. To invalidate"
             " these releases anyway, run this command again in a terminal without --yes.",
         )

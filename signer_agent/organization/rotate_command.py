@@ -119,4 +119,4 @@ def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")
     if agent.is_air_gapped:
         screen.add(TRANSFER_HINT)
-    screen.command("To add it to the policy, ask them to run:", "quorumseal policy sign")
+    screen.command("To add the key to the policy, ask an administrator to run:", "quorumseal policy sign")

@@ -115,7 +115,7 @@ def _draw(agent: Agent, state: LogState) -> None:
         screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, but users still trust them.")
         screen.command("To revoke them:", agent.home.command("policy sign"))
         unblock = " ".join(f"--unblock {name}" for name in blocked)
-        screen.command("To unblock them if they are safe:", agent.home.command(f"policy edit {unblock}"))
+        screen.command("To unblock the keys if they are safe:", agent.home.command(f"policy edit {unblock}"))
     for proposal in open_proposals(pending, agent):
         waiting_for = awaited_text(missing_signatures(proposal, state)) or "the coordinator to adopt it"
         screen.say(Severity.WAITING, f"A proposal is waiting for {waiting_for}.")

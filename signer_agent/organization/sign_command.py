@@ -169,7 +169,7 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
     waiting = [proposal for proposal in sound if name in awaited_signers(proposal, state)]
     if len(waiting) > 1:
         reason = f"Several proposals are waiting for you: {all_of(map(proposals.name_of, waiting))}"
-        next_step = "Specify one of them by name. To review the last one, run:"
+        next_step = "Specify one of the proposals by name. To review the last one, run:"
         command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
         raise UserFacingError("proposal.several", reason, next_step, command=command)
     return (waiting or sound)[-1]

@@ -156,7 +156,9 @@ class CommandContext:
             self.screen, record, replace(self.viewer, status_file=try_save_status_file(self.agent))
         )
         if state.blocked - {key.id for key in state.policy.revoked_keys}:
-            label = "Users still trust the blocked keys. To revoke them, now or after their owner rejoins:"
+            label = (
+                "Your users still trust the blocked keys. To revoke them, now or after their owner rejoins:"
+            )
             self.screen.command(label, self.command("policy sign --since TIME"))
 
     def explain_transfer_file(self) -> bool:

@@ -118,7 +118,9 @@ def select_only_request(ceremonies: Sequence[CeremonyState]) -> CeremonyState:
     if len(ceremonies) == 1:
         return ceremonies[0]
     reason = f"There are {len(ceremonies)} open requests for {ReleaseId.of(ceremonies[0].request)}"
-    error = UserFacingError("usage.request", reason, "Select one of them by adding its --request option.")
+    error = UserFacingError(
+        "usage.request", reason, "Select one of the requests by adding its --request option."
+    )
     error.warnings = tuple(
         f"{request_option(request)}: {request.action}, requested by {request.signer}"
         for request in (ceremony.request for ceremony in ceremonies[-_MAX_SHOWN_REQUESTS:])

@@ -45,7 +45,7 @@ def timeout_error(home: AgentHome) -> UserFacingError:
 def missing_entries_error(home: AgentHome) -> UserFacingError:
     """Return the error for a coordinator whose log is shorter than the replica."""
     reason = "The coordinator's log is missing entries that this computer has already verified"
-    next_step = "The operator can restore them from your copy of the log. To export it:"
+    next_step = "The operator can restore the entries from your copy of the log. To export it:"
     return UserFacingError("log.behind", reason, next_step, command=home.command(_EXPORT_LOG))
 
 

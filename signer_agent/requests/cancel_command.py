@@ -24,7 +24,7 @@ class Options(StatementOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    help_text = "why you cancel the request (visible to all signers and auditors)"
+    help_text = "why you are canceling the request (visible to all signers and auditors)"
     parser.add_argument("--reason", type=read_text, metavar="TEXT", help=help_text)
     add_statement_options(parser)
 

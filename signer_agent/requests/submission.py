@@ -207,4 +207,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     yield "Requires", _quorum_text(rule) + (f", followed by a {window} veto window" if settings else "")
     yield "Deadline", time_text(notes.deadline)
     if settings:
-        yield "Follow-up", f"An incident report is due within {duration_text(settings.report_within)}"
+        yield (
+            "Follow-up",
+            f"An incident report must be submitted within {duration_text(settings.report_within)}",
+        )

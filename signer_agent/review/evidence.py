@@ -34,7 +34,7 @@ def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
         if named.setdefault(name, file) is not file:
             reason = f"{shell_quote(named[name].path)} and {shell_quote(file.path)} would have the same name"
             raise UserFacingError(
-                "usage.file", reason, "Specify a directory with both, or rename one of them."
+                "usage.file", reason, "Specify a directory that contains both files, or rename one of them."
             )
     return named
 

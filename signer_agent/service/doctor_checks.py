@@ -95,9 +95,15 @@ def _examine_outbox(agent: Agent) -> Iterator[DiagnosticResult]:
     for item in agent.outbox.undelivered():
         message = f"Your {agent.outbox.describe(item)} is not in the log"
         if isinstance(item.statement, Rejection):
-            yield failed_check(message, "Tell your colleagues directly, and notify the operator.")
+            yield failed_check(
+                message,
+                "Tell your colleagues directly that you rejected the request, and notify the operator.",
+            )
         else:
-            yield warning(message, "Every command resends it. If the problem persists, notify the operator.")
+            yield warning(
+                message,
+                "Your agent resends it with every command. If the problem persists, notify the operator.",
+            )
     if agent.replica.split_view_proofs() and not agent.replica.has_split_view:
         command = agent.home.command("fetch --log log.transfer")
         yield warning("An earlier log had a split view", "To export the proof for your auditor", command)
@@ -111,13 +117,13 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
     if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
         yield failed_check(
             "Your key is blocked",
-            "If it was not stolen, ask the policy administrators to unblock it. Otherwise, join again with a "
+            "If the key was not stolen, ask the administrators to unblock it. Otherwise, join again with a "
             "new --home directory.",
         )
     else:
         yield passed_check(f"The policy lists your key for {settings.name}")
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
-        next_step = "Ask the policy administrators to run quorumseal policy sign."
+        next_step = 'Ask the policy administrators to run "quorumseal policy sign".'
         yield warning("The policy does not list your next key yet", next_step)
 
 

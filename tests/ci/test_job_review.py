@@ -133,7 +133,7 @@ def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: s
         ({"files": {TOKEN_FILE: b"trust me"}}, "not a valid job token"),
         ({"notes": {"evidence": [Evidence(name="b.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
         ({"notes": {"evidence": [Evidence(name="a.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
-        ({"action": "break-glass"}, "more than a job is allowed"),
+        ({"action": "break-glass"}, "more than a CI job is allowed"),
     ],
 )
 def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: Any, why: str) -> None:
@@ -149,7 +149,7 @@ def test_nobody_approves_other_files_than_the_job_asked_for(acme: Acme) -> None:
 
 def test_the_coordinator_adds_no_words_of_its_own(acme: Acme) -> None:
     acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
-    acme.check_nobody_approves("more than a job is allowed")
+    acme.check_nobody_approves("more than a CI job is allowed")
 
 
 def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
@@ -277,7 +277,7 @@ def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme
     jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
     acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
     acme.ask()
-    acme.check_nobody_approves("more than a job is allowed")
+    acme.check_nobody_approves("more than a CI job is allowed")
 
 
 def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:

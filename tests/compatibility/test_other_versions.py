@@ -44,7 +44,7 @@ def test_a_home_of_a_later_version_is_left_as_it_is(
     (home / name).write_text((home / name).read_text().replace(old, new, 1))
     before = contents_of(home)
     assert main(["list", "--home", str(home)]) in (2, 3)
-    assert "a newer Quorumseal" in " ".join(capsys.readouterr().err.split())
+    assert "a newer version of Quorumseal" in " ".join(capsys.readouterr().err.split())
     assert contents_of(home) == before
 
 

@@ -55,7 +55,7 @@ def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> Non
     old, new = (replace(POLICY, release_keys=listing(products=text)) for text in ("widget", "widget toy"))
     [shown] = compare_policies(ROOT, old, ROOT, new)
     assert shown.weakens
-    assert "whoever can release one of these products can release all of them" in change_text(shown)
+    assert "whoever can release one of them can release all of them" in change_text(shown)
     assert "(previously widget)" in change_text(shown)
 
 

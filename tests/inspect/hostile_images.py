@@ -240,7 +240,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
     ),
     "a layer with other embedded data": (
         _with_layers(LayerDraft(UNDO, descriptor={"data": b64encode(EVIL).decode()})),
-        "embeds data",
+        "embeds a copy",
     ),
     "a layer with an index for lazy pulling": (
         _with_layers(

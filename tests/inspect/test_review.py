@@ -121,7 +121,7 @@ def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_agai
     ask_for_next(people)
     people.build(NEW, "widget-1.0.tgz")
     assert changed_lines(people) == ["+"]
-    assert "Previous release not found" in people.run("bob", "review widget@1.1 --diff").text
+    assert "The previous release was not found" in people.run("bob", "review widget@1.1 --diff").text
     people.build(OLD, "widget-1.0.tgz")
     assert changed_lines(people) == ["-", "+"]
     (people.directory / "widget-1.0.tgz").unlink()

@@ -367,7 +367,7 @@ def test_a_bomb_ends_at_a_limit(
 
 
 def test_reading_ends_when_its_time_is_up() -> None:
-    assert "ran out of time" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
+    assert "took too long" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
 
 
 def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -62,7 +62,7 @@ FILES: dict[str, tuple[str, Callable[[Path], object]]] = {
 
 
 def error_naming(file: Path, key: str) -> pytest.RaisesExc[QuorumsealError]:
-    pattern = rf"{re.escape(str(file))} has an error: .*\b{key}\]? is not a known (field|table)"
+    pattern = rf"Invalid setting in {re.escape(str(file))}: .*\b{key}\]? is not a known (field|table)"
     return pytest.raises(QuorumsealError, match=pattern)
 
 

@@ -48,7 +48,9 @@ def run(options: Options) -> int:
     sys.stdout.buffer.flush()
     screen = Screen(sys.stderr)
     screen.say(Severity.FACT, f"Generated the approval page. It can connect only to {options.url}.")
-    screen.add("Serve it at the path / of a separate host that the coordinator's operator cannot modify.")
+    screen.add(
+        "Serve the page at the path / of a separate host that the coordinator's operator cannot modify."
+    )
     screen.add('Then ask the operator to add approval_page = "https://HOST" under [dashboard].')
     return ExitCode.DONE
 

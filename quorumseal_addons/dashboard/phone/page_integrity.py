@@ -65,7 +65,9 @@ def _check_page(page: str) -> None:
                     break
     except HttpRequestError as error:
         reason = f"{page} could not be checked: {error}"
-        raise UserFacingError("phone.page", reason, "Make sure that this computer can reach it.") from None
+        raise UserFacingError(
+            "phone.page", reason, "Make sure that this computer can reach the approval page."
+        ) from None
     if not is_our_page(bytes(body)) or not _REDIRECT_HEADERS.isdisjoint(response.headers):
         raise UserFacingError(
             "phone.page",

@@ -55,7 +55,9 @@ def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool
     try:
         return read_inventory_bytes(answer)
     except ValueError:
-        return Inventory(format=ArchiveFormat.FILE, incomplete="the reader ran out of time or memory")
+        return Inventory(
+            format=ArchiveFormat.FILE, incomplete="reading the file took too much time or memory"
+        )
 
 
 def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until: float) -> dict[str, bytes]:

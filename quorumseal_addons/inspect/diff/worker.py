@@ -38,7 +38,8 @@ def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: 
         earlier = pairs.get(artifact.name)
         if earlier and earlier.path is None:
             says = (
-                "Previous release not found. To see the changes, put it in the same directory as the new one"
+                "The previous release was not found. "
+                "To see the changes, put it in the new release's directory"
             )
             builder.findings.append(warning("baseline-missing", says, [earlier.name]))
         if artifact.path and (new := open_package(artifact)):

@@ -62,7 +62,7 @@ class ResourceBudget:
 
     def check_time(self) -> None:
         if time.process_time() > self._until:
-            raise UnreadableArtifactError("the reader ran out of time")
+            raise UnreadableArtifactError("reading the file took too long")
 
     def spend_name(self, text: str) -> None:
         """Charge a file name, link target, or similar string to the budget."""

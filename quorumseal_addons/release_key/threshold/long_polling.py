@@ -44,7 +44,7 @@ class HolderFailure(StrEnum):
 _FAILURE_TEXTS: Final = {
     HolderFailure.AWAY: "agent is not running",
     HolderFailure.SILENT: "agent did not respond in time",
-    HolderFailure.REFUSED: "agent refused, see its output for the reason",
+    HolderFailure.REFUSED: "agent refused; see its output for the reason",
     HolderFailure.LIED: "agent sent invalid data, so investigate that computer",
     HolderFailure.ACCUSED: "agent sent an invalid share, according to another holder",
     HolderFailure.UNDECIDED: "no agreement to reshare yet",

@@ -12,7 +12,7 @@ from typing import Final
 from quorumseal.addon_api.host import AgentHost, open_host
 from quorumseal.addon_api.proposals import propose
 from quorumseal.cli.options import home_option
-from quorumseal.cli.prompts import confirm
+from quorumseal.cli.prompts import is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.changes import PolicyEditOptions
@@ -118,12 +118,18 @@ def _agree(
         screen.say(Severity.FACT, f"Departing holders: {_agents_text(before - after)}", indent=GAP)
         screen.say(Severity.FACT, f"New holders: {_agents_text(after - before)}", indent=GAP)
         if after - before:
-            text = "Quorumseal cannot confirm who owns these agents. Call them and compare the fingerprints."
+            text = (
+                "Quorumseal cannot confirm who owns these agents. Call the holders to compare fingerprints."
+            )
             screen.say(Severity.UNKNOWN, text, indent=GAP)
         if departed:
-            text = f"Old shares remain with {all_of(departed)}. Any {old_threshold} old shares can sign."
+            text = (
+                f"Old shares remain with {all_of(departed)}. Any {old_threshold} old shares can still sign."
+            )
             screen.say(Severity.WARNING, text, indent=GAP)
-        confirm(yes=yes)
+        if not yes and not is_confirmed("agree to the reshare"):
+            reason = "Canceled. Your agreement was not recorded"
+            raise UserFacingError("dialogue.declined", reason, "To agree, run the command again.")
         storage.agree(policy, record)
     return record.plan.needed
 

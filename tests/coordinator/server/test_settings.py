@@ -51,7 +51,7 @@ def test_paths_begin_in_the_directory_and_an_add_ons_table_is_left_to_it() -> No
 def test_a_wrong_setting_is_named(line: str) -> None:
     set_up()
     write_setting(line)
-    with pytest.raises(UserFacingError, match=f"coordinator.toml has an error: .*{line.split()[0]}"):
+    with pytest.raises(UserFacingError, match=f"Invalid setting in .*coordinator.toml: .*{line.split()[0]}"):
         settings()
 
 

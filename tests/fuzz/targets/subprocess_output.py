@@ -38,7 +38,7 @@ def _read_listing(listing: bytes) -> bool:
 def _read_inventory(unpacked: bytes) -> bool:
     with patch.object(sandboxed_reader, "_read_sandboxed", lambda *_: zlib.compress(unpacked, 1)):
         found = sandboxed_reader.read_inventory("", "", until=0)
-    is_read = not found.incomplete.startswith("the reader ran out of")
+    is_read = not found.incomplete.startswith("reading the file took too")
     check_honest(not is_read or zlib.decompress(write_inventory(found)) == unpacked, found)
     return is_read
 

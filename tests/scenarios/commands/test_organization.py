@@ -70,7 +70,7 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
     skip_time(team, timedelta(days=400))
     for line in (f"request widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --reason Fire --yes"):
         assert team.run("alice", line, ends=3).code == "policy.expired"
-    assert team.run("bob", "list").text.endswith("must renew it by running: quorumseal policy edit --renew")
+    assert team.run("bob", "list").text.endswith("administrator must run: quorumseal policy edit --renew")
 
     name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
     team.run("alice", f"fetch --log {stick}/log")
