@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a tab offers in bash.  ``scripts/generate --check`` holds all shells' files against the commands."""
+"""Tests bash completion. ``scripts/generate --check`` compares the files of all shells with the commands."""
 
 import subprocess
 from pathlib import Path
@@ -16,8 +16,8 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
         ("key ", "rotate block"),
         ("verify widget.tar.gz --tr", "--trust"),
         ("export policy ky", "kyverno"),
-        ("verify --trust ", ""),  # so bash offers files
-        ("coordinator init --dri", ""),  # the help hides it, too
+        ("verify --trust ", ""),  # With no suggestions, bash completes file names.
+        ("coordinator init --dem", ""),  # This option is also hidden from the help.
     ],
 )
 def test_a_tab_offers_what_may_follow(typed: str, offered: str) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What shows or measures something runs at its smallest size, so that it still works when it is needed."""
+"""Runs each demonstration and measurement script at its smallest size, to keep the scripts working."""
 
 import shutil
 import subprocess
@@ -14,21 +14,21 @@ from tests.harness.documents import sign
 from tests.harness.in_memory_org import InMemoryOrg
 
 ROOT = Path(__file__).resolve().parents[1]
-MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
+MEASUREMENTS = {  # Each value is the options, the required programs, and text from the last output line.
     "__main__": ("--smallest", "go cosign openssl", "Go"),
     "age": ("--smallest", "", "(target 100)"),
-    "clouds": ("--help", "", "already in DIR"),  # a whole run needs the clouds' libraries
+    "clouds": ("--help", "", "already in DIR"),  # A full run needs the clouds' libraries.
     "compare": ("--smallest", "gzip", "(target 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
-    "failover": ("--help", "", "PgBouncer"),  # A whole run needs Patroni, and takes minutes.
+    "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
-    "jobs": ("--help", "", "registry."),  # a whole run needs the registry
-    "older": ("--help", "", "exit"),  # a whole run needs the history
-    "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
+    "jobs": ("--help", "", "registry."),  # A full run needs the registry.
+    "older": ("--help", "", "exit"),  # A full run needs the history.
+    "reading": ("--help", "", "answers.txt"),  # A full run needs the registries.
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
-    "upgrade": ("--help", "", "history."),  # a whole run needs an earlier commit, which a clone may lack
+    "upgrade": ("--help", "", "history."),  # A full run needs an earlier commit, which a clone may lack.
 }
 
 pytestmark = pytest.mark.slow

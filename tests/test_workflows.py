@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The project's own workflows for GitHub, as far as they can be judged without GitHub."""
+"""Checks the project's GitHub workflows, as far as that is possible without GitHub."""
 
 import json
 import re

@@ -95,6 +95,10 @@ def _run_scenario(directory: Path, older: Path, database: str, empty: str, *, is
             standby.send_signal(signal.SIGCONT)
             has_ended = team.finish(standby, ends=None).exit != 0
             expect("an older standby exits without writing", has_ended and _read_rows(database) == after)
+        team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.transfer")
+        # An older agent cannot read an upgraded replica, so the agents must download the log again.
+        for file in directory.glob("*/.quorumseal/replica.sqlite*"):
+            file.unlink()
         with _installed(team, older):
             _check_downgrade(team, database, empty)
 
@@ -127,7 +131,6 @@ def _check_downgrade(team: ProcessOrg, database: str, empty: str) -> None:
     after = _read_rows(database)
     _refused(team, "coordinator run", "coordinator.database_format", "a downgrade")
     expect("the refused downgrade changed nothing", _read_rows(database) == after)
-    team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.transfer")
     backup = f"{_DIRECTORY}/acme-version-1.backup"
     team.run(OPERATOR, f"coordinator restore {backup} carol.transfer --database {empty}")
     team.serve()

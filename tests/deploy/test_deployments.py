@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files in ``deploy/``: their own programs accept them, and they name what this product has."""
+"""Checks that the files in ``deploy/`` are valid, and that the commands and metrics they name exist."""
 
 import json
 import os
@@ -36,7 +36,7 @@ def judge(program: str, *words: str | Path) -> str:
 @pytest.mark.slow
 def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
     units = [path for path in (DEPLOY / "systemd").iterdir() if path.suffix in (".service", ".timer")]
-    for unit in units:  # it looks whether the program is there
+    for unit in units:  # systemd-analyze checks that each unit's program exists.
         (tmp_path / unit.name).write_text(
             unit.read_text().replace("/opt/quorumseal/bin/quorumseal", "/bin/true")
         )
@@ -59,7 +59,7 @@ def test_units_and_alerts_name_commands_that_exist() -> None:
 
 
 def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
-    """``test_manuals`` holds the manual to the program."""
+    """The alerts must use documented metrics. ``test_manuals`` compares the manual with the program."""
     json.loads((DEPLOY / "monitoring" / "grafana.json").read_text())
     text = "".join(path.read_text() for path in (DEPLOY / "monitoring").iterdir())
     read = {re.sub("_(count|bucket)$", "", metric) for metric in re.findall(r"quorumseal_\w+", text)}

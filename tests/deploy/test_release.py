@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cheap parts of a release.  ``scripts/rehearse`` makes a whole one, twice."""
+"""Tests the fast parts of building a release. ``scripts/rehearse`` builds a complete release twice."""
 
 import json
 import os
@@ -18,7 +18,7 @@ from scripts.releasing.image import choose_base
 from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[2]
-# In place of the build, a program that says what it would have been given.
+# This program replaces the real build, and reports the files that the build would have received.
 ENVIRONMENT = f"#!/bin/sh\nmkdir -p .venv/bin && ln -s '{sys.executable}' .venv/bin/python\n"
 FILES = """import pathlib, sys
 seen = [(path.name, path.read_bytes(), oct(path.stat().st_mode)) for path in pathlib.Path().glob("*.txt")]
