@@ -174,8 +174,8 @@ def write_manual() -> Iterator[str]:
     yield ".SH DESCRIPTION\nQuorumseal collects signed approvals for each release from a quorum of people."
     yield "Anyone who uses the release can verify those approvals offline."
     yield _roff("Every command accepts --help. With --json, a command prints its result as JSON.")
-    for name, command in COMMANDS.items():
-        yield f".TP 24\n.B {_roff(name)}\n{_roff(command.help)}"
+    for command, entry in COMMANDS.items():
+        yield f".TP 24\n.B {_roff(command)}\n{_roff(entry.help)}"
     yield ".SH COMMANDS"
     for command in COMMANDS:
         yield from _write_section(command)

@@ -23,10 +23,10 @@ import psycopg
 from sqlalchemy import inspect
 
 from coordinator.storage.engines import Engines
-from scripts.expectations import expect
+from scripts.expectations import expect, wait_until
 from scripts.measurements.older import adapt_command, has_old_names, unpack_commit
 from tests.harness.postgresql import empty_database
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, gather
 
 _LAST_OF_VERSION_1: Final = "57cf5fdc"
 """The last commit whose database schema has version 1."""
@@ -117,7 +117,10 @@ def _check_upgraded(team: ProcessOrg, before: dict[str, set[object]], database: 
     rows = sum(len(before[name]) for name in tables)
     expect(f"upgraded: all {rows} rows are there", all(before[name] <= after[name] for name in tables))
     expect("the old bundle verifies", team.verify("1.0").exit == 0)
-    team.run("alice", "fetch widget@1.0 --to .")
+    fetch = "fetch widget@1.0 --to ."
+    for name in THREE:  # On PostgreSQL, the upgraded coordinator waits until its witnesses have contacted it.
+        team.run(name, "list", ends=None)
+    wait_until("the coordinator serves", lambda: not team.run("alice", fetch, ends=None).exit)
     expect(
         "the downloaded bundle is unchanged",
         (team.machine("alice") / "widget@1.0.quorumseal.json").read_bytes() == bundle,

@@ -123,7 +123,7 @@ def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, mach
     assert (refused.returncode, "break-glass" in refused.stdout) == (6, True)
     allowed = machine.run_action(allow_break_glass="true", **named)
     assert allowed.returncode == 0, allowed.stdout
-    assert "provisional" in machine.read("summary")
+    assert "emergency approval" in machine.read("summary")
 
 
 def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machine: FakeRunner) -> None:
@@ -132,7 +132,7 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
         (release(is_short=True), ARTIFACT, "v1.0", "widget 1.0%0A✗ Do not use dist"),
         (approved, b"replaced", "v1.0", "widget.tar.gz"),
         (release(is_revoked=True), ARTIFACT, "v1.0", "revoked"),
-        (approved, ARTIFACT, "v1.1", "`quorumseal show widget@1.1` says which approvals are missing"),
+        (approved, ARTIFACT, "v1.1", "approvals are missing, run `quorumseal show widget@1.1`"),
         (approved, ARTIFACT, "v1%0A\r\n::warning::", "widget 1%250A%0D%0A::warning::"),
     ):
         site.put(case)
