@@ -20,7 +20,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
         assert impostor.code == "coordinator.other_certificate"
         stranger = run_job(team, "github", line, lambda audience: issuer.mint(audience, actor_id="7"))
-        assert "The token's actor_id is not what the policy allows" in stranger.text
+        assert "The token's actor_id claim does not match what the policy allows" in stranger.text
 
         # Send the same request again, obtaining the token in the other way.
         asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]

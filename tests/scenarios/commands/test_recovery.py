@@ -166,7 +166,7 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     assert (consumer / "trust.json").read_text() == trust
 
     (consumer / "status.json").unlink()
-    assert "get acme's newest status.json" in team.verify("1.0").text
+    assert "download acme's latest status.json" in team.verify("1.0").text
     team.publish("--status")
     verified = team.verify("1.0")
     assert (verified.exit, "retired root" in verified.text) == (0, False)
