@@ -67,7 +67,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
             ),
         },
         groups={"release-key": "Sign approved releases for tools such as GPG and cosign"},
-        agent_services=("threshold.service",),
+        agent_services=("threshold.holder_service",),
         coordinator_services=("service",),
         hooks={
             "platform signature verifier": "platform_signing.verification",

@@ -12,7 +12,7 @@ import re
 from typing import Final
 
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
-from quorumseal.governance.facts import PolicyError
+from quorumseal.governance.report_types import PolicyError
 from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.terminal.error_screen import fact_text, fill_row
 

@@ -26,7 +26,7 @@ from quorumseal.cli.main import main as run_command
 from quorumseal.version import VERSION
 from tests.compatibility.frozen import write_agent_keys, write_test_key
 from tests.harness.postgresql import empty_database
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, open_process_org
 
 _PROJECT: Final = Path(__file__).parents[1]
 _SAVED_FILES: Final = {
@@ -43,7 +43,7 @@ def main() -> None:
     server = os.environ["QUORUMSEAL_TEST_POSTGRESQL"]
     with tempfile.TemporaryDirectory() as computers, tempfile.TemporaryDirectory() as scratch:
         frozen = Path(scratch)
-        with gather(Path(computers)) as team:
+        with open_process_org(Path(computers)) as team:
             _create_organization(team)
             _release(team)
             (frozen / "record.json").write_text(json.dumps(team.record("1.1", "carol"), indent=1) + "\n")
@@ -66,7 +66,7 @@ def _create_organization(team: ProcessOrg) -> None:
     signers = " ".join(f"--signer {name}={role}" for name, role in THREE.items())
     line = f"coordinator init acme --product widget {signers} --address {team.address} --json"
     with (
-        chdir(team.machine(OPERATOR)),
+        chdir(team.computer(OPERATOR)),
         patch(
             "coordinator.operator.new_data_dir.create_key_file", lambda to, _: write_test_key(Path(to), "log")
         ),
@@ -76,13 +76,13 @@ def _create_organization(team: ProcessOrg) -> None:
     team.serve()
     joining = []
     for name, invitation in json.loads(answer.getvalue())["invitations"].items():
-        write_agent_keys(team.machine(name) / ".quorumseal", name)
+        write_agent_keys(team.computer(name) / ".quorumseal", name)
         joining.append(
             team.spawn(name, f"join {invitation} --key .quorumseal/signing.key --no-at-login --yes")
         )
     for process in joining:
         team.finish(process)
-    team.give("consumer", team.machine("alice") / ".quorumseal/trust.json")
+    team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
 
 
 def _release(team: ProcessOrg) -> None:

@@ -18,7 +18,7 @@ from playwright.sync_api import Browser, sync_playwright
 
 from tests.dashboard.phone.harness import PhoneBrowser
 from tests.harness.authenticators import PAGE
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, open_process_org
 from tests.inspect.releases import junit, package
 
 ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
@@ -33,8 +33,8 @@ pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px;
 
 def create_organization(team: ProcessOrg, dashboard: str, phone: PhoneBrowser) -> None:
     """Create the organization acme, and add carol as a signer who has only a phone."""
-    team.found(ROLES).stop()
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+    team.create_organization(ROLES).stop()
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(
             f'[dashboard]\nlisten = "{dashboard}"\nurl = "http://{dashboard}"\nbehind_sign_in = true\n'
         )
@@ -51,8 +51,8 @@ def create_organization(team: ProcessOrg, dashboard: str, phone: PhoneBrowser) -
 def request_release(team: ProcessOrg, version: str, reason: str, *failed: str, **scripts: str) -> str:
     """Request a release as rita, with these failed tests and npm scripts. Return the request's digest."""
     for name in ROLES:
-        (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
-    (team.machine("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
+        (team.computer(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
+    (team.computer("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
     line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{reason}'"
     return str(team.run("rita", f"{line} --yes --json --no-approve").json["record"]["main"])
 
@@ -67,7 +67,7 @@ def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     with os.fdopen(ours, "rb", buffering=0) as terminal, suppress(OSError):
         while chunk := terminal.read(4096):
             written += chunk
-    team.finish(process, ends=None)
+    team.finish(process, exit_code=None)
     text = escape(f"quorumseal {line}\n{written.decode()}".replace("\r", "").rstrip())
     return re.sub(r"\x1b\[(\d+)m(.*?)\x1b\[0m", r'<span class="c\1">\2</span>', text)
 
@@ -104,7 +104,7 @@ def main(directory: Path) -> None:
     options = ["--no-sandbox", "--disable-lcd-text", "--disable-features=LocalNetworkAccessChecks"]
     with (
         TemporaryDirectory() as scratch,
-        gather(Path(scratch)) as team,
+        open_process_org(Path(scratch)) as team,
         sync_playwright() as playwright,
         closing(
             playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)

@@ -14,7 +14,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.harness.postgresql import empty_database
-from tests.harness.process_org import ProcessOrg, gather
+from tests.harness.process_org import ProcessOrg, open_process_org
 from tests.harness.vault import VaultServer, running_vault
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
@@ -51,7 +51,7 @@ def postgresql_url() -> Iterator[str]:
     """Yield the URL of an empty database on the server that ``QUORUMSEAL_TEST_POSTGRESQL`` names."""
     server = os.environ.get("QUORUMSEAL_TEST_POSTGRESQL")
     if server is None:
-        pytest.skip("PostgreSQL, for want of a server in QUORUMSEAL_TEST_POSTGRESQL")
+        pytest.skip("PostgreSQL, for lack of a server in QUORUMSEAL_TEST_POSTGRESQL")
     with empty_database(server) as url:
         yield url
 
@@ -80,7 +80,7 @@ def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
 def team(tmp_path: Path) -> Iterator[ProcessOrg]:
     """Yield simulated computers that run real commands. Call ``team.found()`` to create the organization."""
     (tmp_path / "team").mkdir()
-    with gather(tmp_path / "team") as gathered:
+    with open_process_org(tmp_path / "team") as gathered:
         yield gathered
 
 
@@ -111,6 +111,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     skipped = {
         str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", []) if report.longrepr
     }
-    for reason in sorted(reason for reason in skipped if "for want of" in reason):
+    for reason in sorted(reason for reason in skipped if "for lack of" in reason):
         what = f"NOT TESTED: {reason.removeprefix('Skipped: ')}; .ci/run gets it"
         terminalreporter.write_line(what, red=True, bold=True)

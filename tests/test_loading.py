@@ -23,7 +23,7 @@ def count_code_lines(file: Path) -> int:
 
 @pytest.mark.slow
 def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: ProcessOrg) -> None:
-    team.found().release("1.0", approvers="bob")
+    team.create_organization().release("1.0", approvers="bob")
     team.environment["PYTHONVERBOSE"] = "1"
     loaded = set(re.findall(r"(?m)^import '([\w.]+)'", team.run("carol", "approve widget@1.0 --yes").err))
     places = (ROOT.joinpath(*name.split(".")) for name in loaded)

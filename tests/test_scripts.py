@@ -50,13 +50,15 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
     options, programs, last = MEASUREMENTS[name]
     for program in programs.split():
         if shutil.which(program) is None:
-            pytest.skip(f"the measurement {name}, for want of {program}")
+            pytest.skip(f"the measurement {name}, for lack of {program}")
     assert last in output_of(f"scripts.measurements.{name} {options}").splitlines()[-1]
 
 
 def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:
     offices = [InMemoryOrg(), InMemoryOrg()]
-    asked = [org.ask(version=version) for org, version in zip(offices, ("1.0", "2.0"), strict=True)]
+    asked = [
+        org.submit_request(version=version) for org, version in zip(offices, ("1.0", "2.0"), strict=True)
+    ]
     statements = [sign(request, "rita") for request in asked]
     checkpoints = [org.state.checkpoint for org in offices]
     log = [logged.entry.data for logged in offices[0].store.entries]

@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[1]
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").iterdir())
 
 
-@pytest.mark.skipif(not shutil.which("actionlint"), reason="our workflows, for want of actionlint")
+@pytest.mark.skipif(not shutil.which("actionlint"), reason="our workflows, for lack of actionlint")
 def test_actionlint_finds_no_mistake() -> None:
     words = ["actionlint", "-no-color", "-shellcheck=", "-pyflakes=", *map(str, WORKFLOWS)]
     ran = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)

@@ -37,7 +37,7 @@ from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
 from quorumseal.rules.notes import KeyBlock, Unreadable, attachments_of, statement_notes
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
-from quorumseal.wire.messages import (
+from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
     at_most,

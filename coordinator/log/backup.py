@@ -17,8 +17,8 @@ from typing import Final
 from coordinator.log.head import LogHead, load_head
 from coordinator.storage.database_copy import copy_database
 from coordinator.storage.engines import Engines, file_of
-from coordinator.storage.files import open_private_file, sync_to_disk
 from coordinator.storage.migrations import migrate
+from coordinator.storage.private_files import open_private_file, sync_to_disk
 from coordinator.storage.restore_detection import forget_location
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version

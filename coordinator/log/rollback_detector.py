@@ -27,8 +27,8 @@ from typing import Final
 
 from coordinator.log.head import LogHead, has_checkpoint, load_head, open_log_checkpoint
 from coordinator.storage.errors import RESTORE, CannotWriteError
-from coordinator.storage.files import open_private_file
 from coordinator.storage.postgresql import is_synchronous
+from coordinator.storage.private_files import open_private_file
 from coordinator.storage.restore_detection import (
     ANSWERED,
     EXCUSED,

@@ -31,7 +31,7 @@ from coordinator.writer.writer import Batch, Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.bootstrap import draft_first_policy, read_initial_signers
-from quorumseal.governance.facts import PolicyError
+from quorumseal.governance.report_types import PolicyError
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.proofs.signatures.dsse import Envelope, Signature

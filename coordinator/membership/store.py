@@ -15,7 +15,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Name, Origin
 from quorumseal.rules.proposals import Enrollment, Proposal
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 
 INVITATION_LIFETIME: Final = timedelta(days=7)
 _VERSION: Final = ("membership", "version")

@@ -23,7 +23,6 @@ from sqlalchemy.exc import ArgumentError, InterfaceError, OperationalError, SQLA
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedError
-from coordinator.storage.files import open_private_file
 from coordinator.storage.postgresql import (
     WRITE_MUTEX,
     WRITE_TIMEOUTS,
@@ -32,6 +31,7 @@ from coordinator.storage.postgresql import (
     read_coordinators,
     read_lock_holder,
 )
+from coordinator.storage.private_files import open_private_file
 from coordinator.storage.sqlite import sqlite_engine
 from quorumseal.errors import UserFacingError
 

@@ -10,8 +10,8 @@ from typing import Final
 
 from sqlalchemy import URL, Connection, Engine, create_engine, event
 
-from coordinator.storage.files import open_private_file
 from coordinator.storage.postgresql import closed_on_error
+from coordinator.storage.private_files import open_private_file
 from quorumseal.errors import UserFacingError
 
 BUSY_MILLISECONDS: Final = 10_000

@@ -10,8 +10,8 @@ from holding enough shares to sign.
 from collections.abc import Iterable, Iterator, Sequence
 
 from quorumseal.errors import BadSignatureError
-from quorumseal.governance.facts import PolicyNotice, invalid, notice, unsafe
 from quorumseal.governance.policy_config import EVERYONE
+from quorumseal.governance.report_types import PolicyNotice, invalid, notice, unsafe
 from quorumseal.governance.satisfiability import rules_for
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats

@@ -10,8 +10,8 @@ from typing import Final, TypeVar
 from quorumseal.errors import FormatError, InvalidKeyError
 from quorumseal.frozen import replace
 from quorumseal.governance.defaults import DEFAULT_TEMPORARY_DURATION, suggest_root_threshold
-from quorumseal.governance.facts import invalid
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.governance.report_types import invalid
 from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
 from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
 from quorumseal.kernel.signers import Key

@@ -9,8 +9,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
-from quorumseal.governance.facts import PolicyNotice, notice
 from quorumseal.governance.policy_config import witnesses_of
+from quorumseal.governance.report_types import PolicyNotice, notice
 from quorumseal.governance.satisfiability import (
     can_reach_quorum,
     indispensable_approvers,

@@ -13,8 +13,8 @@ from collections import Counter
 from collections.abc import Iterable, Set
 from zoneinfo import ZoneInfo
 
-from quorumseal.governance.facts import invalid, unworkable
 from quorumseal.governance.policy_config import ANYBODY, EVERYONE, PolicyConfig
+from quorumseal.governance.report_types import invalid, unworkable
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer

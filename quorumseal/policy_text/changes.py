@@ -4,7 +4,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal.governance.facts import PolicyChange
+from quorumseal.governance.report_types import PolicyChange
 from quorumseal.policy_text.formatting import fill_template
 
 # A sentence that ends with a fingerprint has no period, so that the fingerprint is easy to copy.

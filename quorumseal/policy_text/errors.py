@@ -4,7 +4,7 @@
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from quorumseal.governance.facts import PolicyError
+from quorumseal.governance.report_types import PolicyError
 from quorumseal.policy_text.formatting import fill_template
 
 _CORRECT: Final = "Correct the policy, and run the command again."

@@ -9,9 +9,9 @@ from datetime import datetime, time, timedelta
 from string import Formatter
 from typing import Any, Final
 
-from quorumseal.governance.facts import PolicyFact
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import EVERYONE, SignerThreshold, administrators_of
+from quorumseal.governance.report_types import PolicyFact
 from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key

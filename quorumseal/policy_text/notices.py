@@ -4,7 +4,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal.governance.facts import PolicyNotice
+from quorumseal.governance.report_types import PolicyNotice
 from quorumseal.policy_text.formatting import fill_template
 
 NOTICE_TEMPLATES: Final = {

@@ -2,13 +2,13 @@
 """Defines how agents communicate with the coordinator, either over gRPC or through transfer files.
 
 ``transport`` defines the operations that an agent needs, and limits how long a command waits for them.
-``grpc_client`` implements the operations over the network. It uses ``channels`` to fail over between the
+``grpc_client`` implements the operations over the network. It uses ``rpc_failover`` to fail over between the
 coordinator's addresses. ``transfer_files`` defines the file format for signers who have no network
 connection.
 
 The client and the coordinator share the remaining modules. ``auth_tokens`` and ``invitations`` identify the
-caller. ``messages`` and ``errors`` convert values to and from the protobuf types in ``v1``, and treat
-everything that they read as untrusted.
+caller. ``protobuf_conversion`` and ``errors`` convert values to and from the protobuf types in ``v1``, and
+treat everything that they read as untrusted.
 
 This file imports none of those modules, so transfer files can be used without gRPC installed.
 """

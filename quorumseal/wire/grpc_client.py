@@ -25,9 +25,8 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.channels import RETRY_SECONDS, ChannelPool
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
-from quorumseal.wire.messages import (
+from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
     at_most,
@@ -35,6 +34,7 @@ from quorumseal.wire.messages import (
     read_object,
     write_envelope,
 )
+from quorumseal.wire.rpc_failover import RETRY_SECONDS, ChannelPool
 from quorumseal.wire.transport import (
     COMMAND_SECONDS,
     CoordinatorTimeBudget,

@@ -48,10 +48,10 @@ from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, 
 from quorumseal_addons.audit.screens import draw_coverage
 
 ABOUT: Final = """\
-Write an audit pack to a new directory. The pack contains the whole log, and the
-comments, findings, bundles, release records, tables, and web pages for the
-selected period. Anyone who has a trust file can verify it offline. A pack can
-reveal unfixed vulnerabilities, so share it with care.
+Write an audit pack to a new directory. The pack contains the whole log, and
+the comments, findings, bundles, release records, tables, and web pages for
+the selected period. Anyone who has a trust file can verify it offline. A pack
+can reveal unfixed vulnerabilities, so share it with care.
 
 With --entries or --follow, print log entries as JSON Lines instead."""
 

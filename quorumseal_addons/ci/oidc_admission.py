@@ -46,7 +46,7 @@ from quorumseal.rules.renewal import draft_resumed_request, find_interrupted, fi
 from quorumseal.rules.state import LogState
 from quorumseal.system.deadlines import plan_times
 from quorumseal.system.settings import reading_settings
-from quorumseal.wire.messages import at_most, read_object
+from quorumseal.wire.protobuf_conversion import at_most, read_object
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
 from quorumseal_addons.ci.job_review import check_job
 from quorumseal_addons.ci.oidc_token import (

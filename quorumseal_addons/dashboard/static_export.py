@@ -13,7 +13,7 @@ from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.state import LogState
 from quorumseal_addons.dashboard.rendering import STATIC, PageLayout, render
-from quorumseal_addons.dashboard.views.audit_notes import AuditNote as AuditNote
+from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote as AuditNote
 from quorumseal_addons.dashboard.views.organization import OrganizationView
 from quorumseal_addons.dashboard.views.release import ReleaseView
 from quorumseal_addons.dashboard.views.release_list import ReleaseRow, add_up, row_of

@@ -15,7 +15,7 @@ from quorumseal.addon_api.inspectors import MAX_INSPECTION_SECONDS, InspectionIn
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.findings import Finding, arrange_findings
-from quorumseal_addons.inspect.contents.release import compare_release
+from quorumseal_addons.inspect.contents.release_comparison import compare_release
 from quorumseal_addons.inspect.evidence.evaluation import EvidenceEvaluation, evaluate_evidence
 from quorumseal_addons.inspect.findings import critical, merge_findings
 from quorumseal_addons.inspect.sandbox import list_sandbox_findings

@@ -28,7 +28,7 @@ from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.state import LogState
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.signing_protocol import TABLE, PolicyUpdate, read_commands, send_policy
 
 RECEIPTS_CALL: Final = "policy-receipts"

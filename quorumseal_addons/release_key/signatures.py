@@ -20,8 +20,8 @@ from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json
+from quorumseal.rules.artifact_kinds import digest_text, files_in, images_in
 from quorumseal.rules.file_names import check_names
-from quorumseal.rules.images import digest_text, files_in, images_in
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
 
@@ -74,7 +74,7 @@ def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tup
 
     The key never signs the content of an artifact directly. If the key signed artifacts, an attacker could
     submit an artifact that looks like a published file, such as SHA256SUMS, and obtain a valid signature for
-    it (A10).
+    it.
     """
     yield from public_files(organisation, key)
     yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)

@@ -48,7 +48,7 @@ def _listing(listed: Key) -> Scene:
     bob = replace(signer("bob", "engineering"), keys=(listed,))
     signers = SMALLEST.signers_with(signer("alice/2", "engineering"), bob)
     policy = replace(SMALLEST.policy, signers=signers)
-    return under(PolicyFixture.found(SMALLEST.root, policy, "alice")).ask().approve("alice/2")
+    return under(PolicyFixture.create_first(SMALLEST.root, policy, "alice")).ask().approve("alice/2")
 
 
 def _signed(listed: Key, sign: Edit) -> Scene:

@@ -56,12 +56,12 @@ POLICY: Final = Policy(
     revoked_keys=(),
     release_keys=(),
 )
-FIRST: Final = PolicyFixture.found(ROOT, POLICY, GOVERNORS)
+FIRST: Final = PolicyFixture.create_first(ROOT, POLICY, GOVERNORS)
 
 
 def initial_policy(*signers: Signer, root: Root = ROOT, by: str = GOVERNORS, **changes: Any) -> PolicyFixture:
     """Return a variant of the initial policy. Each given signer is added, or replaces a namesake."""
-    return PolicyFixture.found(
+    return PolicyFixture.create_first(
         root, replace(POLICY, **{"signers": FIRST.signers_with(*signers), **changes}), by
     )
 

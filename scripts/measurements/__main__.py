@@ -25,7 +25,7 @@ from quorumseal.proofs.strict_json.values import format_timestamp
 from scripts.measurements.costs import format_result, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
 from tests.harness.documents import ARTIFACT, GOOD, HOUR, START
-from tests.harness.example_org import FIRST, FOUNDERS, ExampleOrg
+from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ExampleOrg
 from tests.harness.keys import secret
 
 _PROJECT: Final = Path(__file__).parents[2]
@@ -54,7 +54,7 @@ def main() -> None:
         directory = Path(scratch)
         _prepare(directory)
         print("Median CPU time and peak memory. A result that misses its target is marked with '!'.")
-        _small_file(directory, "Ed25519 keys", FOUNDERS, short_rounds)
+        _small_file(directory, "Ed25519 keys", INITIAL_SIGNERS, short_rounds)
         _small_file(directory, "a P-256 key among them", "alice/p256 bob carol dan", short_rounds)
         _loaded_lines(directory)
         _long_status(directory, releases, short_rounds)

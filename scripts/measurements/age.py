@@ -20,11 +20,11 @@ import grpc
 from coordinator.process.limits import raise_open_files
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.invitations import SERVER_NAME
-from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE
+from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from scripts.measurements.costs import Cost, format_result, measure
 from scripts.measurements.long_log import LongLog
-from tests.harness.process_org import gather
+from tests.harness.process_org import open_process_org
 
 _FEW_RELEASES: Final = 100
 _AGENTS: Final = 1000
@@ -54,7 +54,7 @@ def main() -> None:
         logs = []
         for releases in sizes:
             (directory / str(releases)).mkdir(parents=True, exist_ok=True)
-            logs.append(LongLog(stack.enter_context(gather(directory / str(releases))), releases))
+            logs.append(LongLog(stack.enter_context(open_process_org(directory / str(releases))), releases))
         young, old = logs
         young.team.forks = False  # A forked process shares memory, which would distort the result.
         coordinator, _ = young.team.serve(), old.team.serve()
@@ -68,7 +68,7 @@ def main() -> None:
 
 def _cost(log: LongLog, *words: str) -> Cost:
     command = (sys.executable, "-m", "quorumseal", *words, "--home", str(log.home("carol")))
-    return measure({"carol": command}, log.team.machine("carol"), 1)["carol"]
+    return measure({"carol": command}, log.team.computer("carol"), 1)["carol"]
 
 
 def _first_reading(log: LongLog) -> None:

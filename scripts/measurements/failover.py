@@ -47,7 +47,7 @@ from signer_agent.home.home import AgentHome
 from tests.harness.cluster import free_port, running_pooler
 from tests.harness.documents import DAY, names, request, subject
 from tests.harness.grpc_org import now
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, open_process_org
 
 _TARGET_SECONDS: Final = 10
 _CALLERS: Final = 3
@@ -69,9 +69,9 @@ class Deployment:
         signers = " ".join(f"--signer {name}={role}" for name, role in _PEOPLE.items())
         places = f"--address {self._address} --listen {team.address} --database {database}"
         created = team.run(OPERATOR, f"coordinator init acme --product widget {signers} {places} --json")
-        shutil.copytree(team.machine(OPERATOR) / _DIRECTORY, team.machine(_STANDBY) / _DIRECTORY)
+        shutil.copytree(team.computer(OPERATOR) / _DIRECTORY, team.computer(_STANDBY) / _DIRECTORY)
         for machine, address in addresses.items():
-            directory = DataDirectory(path=team.machine(machine) / _DIRECTORY)
+            directory = DataDirectory(path=team.computer(machine) / _DIRECTORY)
             change_setting(directory, "listen", address)
             with directory.settings_file.open("a") as settings:
                 settings.write(f'metrics = "127.0.0.1:{self._health_ports[machine]}"\n')
@@ -84,11 +84,11 @@ class Deployment:
             team.finish(process)
         with Agent(AgentHome(self.home("alice"))) as agent:
             self.policy: Policy = agent.state.policy
-        with (team.machine(_ONLINE_WITNESS) / "agent.log").open("a") as log:
+        with (team.computer(_ONLINE_WITNESS) / "agent.log").open("a") as log:
             team.spawn(_ONLINE_WITNESS, "agent run", stdout=log, stderr=log)
 
     def home(self, name: str) -> Path:
-        return self.team.machine(name) / ".quorumseal"
+        return self.team.computer(name) / ".quorumseal"
 
     def connect(self) -> GrpcTransport:
         """Connect as the online witness, so that no RPC makes an offline witness appear to be online."""
@@ -256,7 +256,7 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
     )
     expect("the coordinators were never seen to serve at the same time", not load.both_served)
     for machine in deployment.coordinators:
-        doctor = deployment.team.run(machine, "doctor", ends=None)
+        doctor = deployment.team.run(machine, "doctor", exit_code=None)
         if doctor.exit:
             print(doctor.out + doctor.err)
         expect(f"doctor passes on {machine}", doctor.exit == 0)
@@ -272,7 +272,7 @@ def _measure(directory: Path, rounds: int, *, with_pooler: bool) -> list[float]:
         if with_pooler:
             port = stack.enter_context(running_pooler(port))
         time.sleep(3)  # HAProxy also routes to the replicas until its first health checks have failed.
-        team = stack.enter_context(gather(directory))
+        team = stack.enter_context(open_process_org(directory))
         deployment = Deployment(team, f"postgresql://quorumseal@127.0.0.1:{port}/quorumseal")
         load = Load(deployment)
         with load.running():

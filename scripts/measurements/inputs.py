@@ -70,7 +70,9 @@ def with_the_logs_key() -> Iterator[BadInput]:
     """Yield the inputs of a malicious coordinator, which has the log key and real cosignatures."""
     acme = ExampleOrg()
     bundle = acme.release()
-    revoked = acme.approve(acme.ask(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan")
+    revoked = acme.approve(
+        acme.submit_request(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan"
+    )
     entries = json.loads(acme.commit(revoked))["entries"]
     true, room = acme.status(), _MAX_PADDING_BYTES * 3 // 4
     statement = json.loads(read_file(true, StatusFile).status.payload)

@@ -21,7 +21,7 @@ from urllib.parse import urlencode
 from scripts.expectations import expect
 from tests.ci.harness.oidc_job import found_with_job, run_job
 from tests.harness.oidc_issuer import FakeOidcIssuer
-from tests.harness.process_org import THREE, ProcessOrg, free_address, gather
+from tests.harness.process_org import THREE, ProcessOrg, free_address, open_process_org
 
 _PACKAGE = "oidc-provider@9.16.1"
 
@@ -36,7 +36,7 @@ def main() -> None:
         with _providing(directory) as place, _providing(directory) as other_place:
             for ci_provider in ("github", "gitlab"):
                 (directory / ci_provider).mkdir()
-                with gather(directory / ci_provider) as team:
+                with open_process_org(directory / ci_provider) as team:
                     _release(
                         team,
                         FakeOidcIssuer(f"http://{place}", ci_provider),
@@ -71,7 +71,7 @@ def _fetch_token(issuer: FakeOidcIssuer, audience: str, **changed: str) -> bytes
 
 
 def _release(team: ProcessOrg, issuer: FakeOidcIssuer, other: FakeOidcIssuer) -> None:
-    address, runner = found_with_job(team, issuer), team.machine("runner")
+    address, runner = found_with_job(team, issuer), team.computer("runner")
     job = partial(run_job, team, issuer.forge, f"request widget@1.0 {team.build('1.0')} --as-job {address}")
     mint, branch = partial(_fetch_token, issuer), "refs/heads/main"
     for title, hostile, expected_text in (

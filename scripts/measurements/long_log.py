@@ -41,9 +41,9 @@ class LongLog:
 
     def __init__(self, team: ProcessOrg, releases: int) -> None:
         self.team = team
-        self.directory = directory = DataDirectory(path=team.machine(OPERATOR) / "quorumseal-coordinator")
-        if not (team.machine("consumer") / "trust.json").exists():
-            team.found().stop()
+        self.directory = directory = DataDirectory(path=team.computer(OPERATOR) / "quorumseal-coordinator")
+        if not (team.computer("consumer") / "trust.json").exists():
+            team.create_organization().stop()
         for file in directory.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
             # The previous run's port may be in use. The benchmark needs metrics, but no published bundles.
             text = re.sub(r"127\.0\.0\.1:\d\d+", team.address, file.read_text())
@@ -56,7 +56,7 @@ class LongLog:
         self._grow(releases)
 
     def home(self, name: str) -> Path:
-        return self.team.machine(name) / ".quorumseal"
+        return self.team.computer(name) / ".quorumseal"
 
     def request_next(self) -> str:
         """Submit the next release with every approval except carol's, and return its name."""

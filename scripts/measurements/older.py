@@ -61,7 +61,7 @@ def main() -> None:
 
 
 def _run_scenario(team: ProcessOrg) -> None:
-    team.found().release("1.0", approvers="carol bob")
+    team.create_organization().release("1.0", approvers="carol bob")
     team.publish("widget@1.0")
     expect("the release verifies", team.verify("1.0").exit == 0)
     team.run("bob", "revoke widget@1.0 --reason mistake --yes")

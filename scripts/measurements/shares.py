@@ -17,7 +17,7 @@ from subprocess import Popen
 from tempfile import TemporaryDirectory
 
 from scripts.expectations import wait_until
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, open_process_org
 
 _SIX = {**THREE, "dan": "engineering", "erin": "security", "frank": "release"}
 _VERSIONS = (f"1.{number}" for number in count())
@@ -29,8 +29,8 @@ def main() -> None:
     parser.add_argument("--deep", action="store_true", help=more)
     deep = parser.parse_args().deep
     roles, needed, times = (_SIX, 4, 5) if deep else (THREE, 2, 1)
-    with TemporaryDirectory() as directory, gather(Path(directory)) as team:
-        team.found(roles, options=f"--publish-to {directory}/published")
+    with TemporaryDirectory() as directory, open_process_org(Path(directory)) as team:
+        team.create_organization(roles, options=f"--publish-to {directory}/published")
         team.stop()
         running = {OPERATOR: team.serve(), **{name: team.spawn(name, "agent run") for name in roles}}
         holders = ",".join(roles)

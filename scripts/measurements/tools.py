@@ -28,7 +28,7 @@ from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 from scripts.expectations import wait_until
 from scripts.measurements.standard_tools import FETCH_REGISTRY, TOOLS, Tool
-from tests.harness.process_org import OPERATOR, ProcessOrg, gather
+from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.images.fake_registry import small_registry
 from tests.images.real_registries import real_registry
 from tests.images.small_image import described, small_image
@@ -116,7 +116,7 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         acme, mallory = (_create_organization(stack, directory / name, host) for name in ("acme", "mallory"))
         offers, own = (
             _make_offers(acme, mallory, host, directory),
-            acme.machine("keeper") / "quorumseal-release-key",
+            acme.computer("keeper") / "quorumseal-release-key",
         )
         right = offers[0]
         if not _accepts(_EXPORTS, right, own, expected=True):
@@ -127,7 +127,7 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         }
         acme.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
         acme.run("bob", "approve widget@1.0 --yes")
-        published = acme.machine(OPERATOR) / "web"
+        published = acme.computer(OPERATOR) / "web"
         wait_until("the directories are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
         wait_until("the image has nothing attached", lambda: not _count_attached(right))
         after = Offer(shutil.copytree(published, directory / "revoked"), right.image, right.digest)
@@ -141,18 +141,18 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
 def _create_organization(stack: ExitStack, directory: Path, host: str) -> ProcessOrg:
     """Create an organization called acme that has a release key."""
     directory.mkdir()
-    team = stack.enter_context(gather(directory)).found(options="--publish-to web")
+    team = stack.enter_context(open_process_org(directory)).create_organization(options="--publish-to web")
     team.allow_registry(host, "alice", "bob", "carol")
-    team.give("keeper", team.machine("consumer") / "trust.json")
+    team.copy_to("keeper", team.computer("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
     _, settings, policy, *_ = (part.splitlines() for part in shown.split("\n\n"))
     tables = ["", *settings[-2:], "[images]", f'registries = ["{host}"]', "[exports]", "approvals = true"]
     team.stop()
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write("\n".join(tables))
     team.serve()
     present = team.run("alice", "policy show --toml").out
-    (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
+    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
     return team
@@ -219,7 +219,7 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
         team.run(name, f"approve widget@{version} {file} {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
-    shutil.copy(team.machine("consumer") / "trust.json", offer.directory)
+    shutil.copy(team.computer("consumer") / "trust.json", offer.directory)
     return offer, request
 
 

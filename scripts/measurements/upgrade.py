@@ -26,7 +26,7 @@ from coordinator.storage.engines import Engines
 from scripts.expectations import expect, wait_until
 from scripts.measurements.older import adapt_command, has_old_names, unpack_commit
 from tests.harness.postgresql import empty_database
-from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, open_process_org
 
 _LAST_OF_VERSION_1: Final = "57cf5fdc"
 """The last commit whose database schema has version 1."""
@@ -73,10 +73,10 @@ def main() -> None:
 
 
 def _run_scenario(directory: Path, older: Path, database: str, empty: str, *, is_deep: bool) -> None:
-    with gather(directory) as team:
+    with open_process_org(directory) as team:
         with _installed(team, older):
             _populate(team, database)
-            bundle = (team.machine("consumer") / "widget@1.0.quorumseal.json").read_bytes()
+            bundle = (team.computer("consumer") / "widget@1.0.quorumseal.json").read_bytes()
         _refused(team, "coordinator run", "coordinator.running", "the older coordinator runs")
         team.stop()
         with _installed(team, older):
@@ -93,9 +93,9 @@ def _run_scenario(directory: Path, older: Path, database: str, empty: str, *, is
         if standby is not None:
             after = _read_rows(database)
             standby.send_signal(signal.SIGCONT)
-            has_ended = team.finish(standby, ends=None).exit != 0
+            has_ended = team.finish(standby, exit_code=None).exit != 0
             expect("an older standby exits without writing", has_ended and _read_rows(database) == after)
-        team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.transfer")
+        team.run("carol", f"fetch --log {team.computer(OPERATOR)}/carol.transfer")
         # An older agent cannot read an upgraded replica, so the agents must download the log again.
         for file in directory.glob("*/.quorumseal/replica.sqlite*"):
             file.unlink()
@@ -105,7 +105,7 @@ def _run_scenario(directory: Path, older: Path, database: str, empty: str, *, is
 
 def _populate(team: ProcessOrg, database: str) -> None:
     """Create a published release, an open request, and an unused invitation."""
-    team.found(options=f"--database {database}").release("1.0")
+    team.create_organization(options=f"--database {database}").release("1.0")
     team.publish("widget@1.0")
     team.release("2.0", approvers="bob")
     team.run(OPERATOR, "coordinator invite dan")
@@ -119,11 +119,11 @@ def _check_upgraded(team: ProcessOrg, before: dict[str, set[object]], database: 
     expect("the old bundle verifies", team.verify("1.0").exit == 0)
     fetch = "fetch widget@1.0 --to ."
     for name in THREE:  # On PostgreSQL, the upgraded coordinator waits until its witnesses have contacted it.
-        team.run(name, "list", ends=None)
-    wait_until("the coordinator serves", lambda: not team.run("alice", fetch, ends=None).exit)
+        team.run(name, "list", exit_code=None)
+    wait_until("the coordinator serves", lambda: not team.run("alice", fetch, exit_code=None).exit)
     expect(
         "the downloaded bundle is unchanged",
-        (team.machine("alice") / "widget@1.0.quorumseal.json").read_bytes() == bundle,
+        (team.computer("alice") / "widget@1.0.quorumseal.json").read_bytes() == bundle,
     )
     team.run("carol", "approve widget@2.0 --yes")
     team.publish("widget@2.0")
@@ -144,8 +144,8 @@ def _check_downgrade(team: ProcessOrg, database: str, empty: str) -> None:
 
 def _put_standby_to_sleep(team: ProcessOrg, database: str) -> subprocess.Popen[str]:
     """Start an older standby, freeze it, and close its database connections so that it cannot be detected."""
-    shutil.copytree(team.machine(OPERATOR) / _DIRECTORY, team.machine("standby") / _DIRECTORY)
-    settings = team.machine("standby") / _DIRECTORY / "coordinator.toml"
+    shutil.copytree(team.computer(OPERATOR) / _DIRECTORY, team.computer("standby") / _DIRECTORY)
+    settings = team.computer("standby") / _DIRECTORY / "coordinator.toml"
     settings.write_text(settings.read_text().replace(team.address, free_address()))
     standby = team.serve("standby")
     standby.send_signal(signal.SIGSTOP)
@@ -160,7 +160,7 @@ def _put_standby_to_sleep(team: ProcessOrg, database: str) -> subprocess.Popen[s
 def _kill_upgrade(team: ProcessOrg, statements: int) -> str:
     command = [sys.executable, "-c", _KILLED, str(statements), "coordinator", "run"]
     ended = subprocess.run(
-        command, cwd=team.machine(OPERATOR), capture_output=True, text=True, timeout=300, check=False
+        command, cwd=team.computer(OPERATOR), capture_output=True, text=True, timeout=300, check=False
     )
     if ended.returncode != -signal.SIGKILL:
         sys.exit(f"FAILED: the upgrade was not killed\n{ended.stderr}")
@@ -168,7 +168,7 @@ def _kill_upgrade(team: ProcessOrg, statements: int) -> str:
 
 
 def _refused(team: ProcessOrg, line: str, code: str, reason: str) -> None:
-    expect(f"{reason}: refused with {code}", team.run(OPERATOR, line, ends=None).code == code)
+    expect(f"{reason}: refused with {code}", team.run(OPERATOR, line, exit_code=None).code == code)
 
 
 def _read_rows(database: str) -> dict[str, set[object]]:

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 
 from scripts.expectations import expect
 from scripts.releasing.image import buildah
-from tests.harness.process_org import ProcessOrg, gather
+from tests.harness.process_org import ProcessOrg, open_process_org
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "docs/examples/releasing"
@@ -44,7 +44,7 @@ def rehearse(directory: Path) -> None:
 
 def play(directory: Path, files: Path, version: str, repository: Path) -> None:
     with (
-        gather(directory) as team,
+        open_process_org(directory) as team,
         serve_from_image(team, files / f"quorumseal-{version}-image.tar") as invited,
     ):
         team.forks = False
@@ -56,9 +56,9 @@ def play(directory: Path, files: Path, version: str, repository: Path) -> None:
             team.finish(process)
         approve(team, files, version)
         rebuild(team, files, version, repository)
-        download = team.machine("stranger")
+        download = team.computer("stranger")
         team.run("alice", f"fetch quorumseal@{version} --to {shlex.quote(str(download))}")
-        team.give("stranger", team.machine("alice") / ".quorumseal/trust.json")
+        team.copy_to("stranger", team.computer("alice") / ".quorumseal/trust.json")
         shutil.copytree(files, download / "files")
         install(team, version)
 
@@ -94,18 +94,18 @@ def approve(team: ProcessOrg, files: Path, version: str) -> None:
     sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {directory}")
     expect("the inspector reads the list of components", bool(re.search(r"\d packages listed", shown)))
-    record = team.run("alice", f"show {release} --json", ends=None).json["record"]
+    record = team.run("alice", f"show {release} --json", exit_code=None).json["record"]
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 
 
 def sign(team: ProcessOrg, name: str, line: str) -> str:
     """Run a signing command, and accept its warnings. A first release has warnings because it is all new."""
-    answer = team.run(name, f"{line} --yes", ends=None)
+    answer = team.run(name, f"{line} --yes", exit_code=None)
     print(answer.out, flush=True)
     if answer.code == "review.warnings" and (
         accept_option := re.search(r"--accept-warnings \S+", answer.text)
     ):
-        answer = team.run(name, f"{line} --yes {accept_option[0]} --reason 'A rehearsal.'", ends=None)
+        answer = team.run(name, f"{line} --yes {accept_option[0]} --reason 'A rehearsal.'", exit_code=None)
     if answer.exit:
         raise SystemExit(f"FAILED: {name} could not sign\n{answer.err}")
     return answer.text
@@ -113,7 +113,7 @@ def sign(team: ProcessOrg, name: str, line: str) -> str:
 
 def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> None:
     """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
-    elsewhere, built = team.machine("elsewhere"), team.directory / "built"
+    elsewhere, built = team.computer("elsewhere"), team.directory / "built"
     variables = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
     variables |= {"HOME": str(elsewhere), "TMPDIR": str(elsewhere), "TZ": "Pacific/Kiritimati", "LC_ALL": "C"}
     built.mkdir()
@@ -125,7 +125,7 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
         print(f"differs: {line}")
     expect("a different directory, time, time zone, and umask give the same digests", first == second)
 
-    settings = team.machine("rebuilder") / ".quorumseal/agent.toml"
+    settings = team.computer("rebuilder") / ".quorumseal/agent.toml"
     settings.write_text(
         f"{settings.read_text()}artifacts = {json.dumps(str(built))}\napprove_matching = true\n"
     )
@@ -134,16 +134,16 @@ def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> No
         agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
     try:
         waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
-        ended = [team.finish(process, ends=None).exit for process in waits]
+        ended = [team.finish(process, exit_code=None).exit for process in waits]
         expect("the rebuilder approves, and the release is published", ended == [0, 0])
     finally:
         agent.terminate()
-        team.finish(agent, ends=None)
+        team.finish(agent, exit_code=None)
         print(log.read_text(), flush=True)
 
 
 def install(team: ProcessOrg, version: str) -> None:
-    download = team.machine("stranger")
+    download = team.computer("stranger")
     files, installed = download / "files", download / "installed/bin"
     options = f"verify files --trust trust.json --product quorumseal --version {version}"
     print(team.run("stranger", options).out)

@@ -37,7 +37,7 @@ from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_review, open_screen
 from signer_agent.releases.bundle_download import try_save_status_file
-from signer_agent.signing import release_keys
+from signer_agent.signing import outdated_release_keys
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -181,7 +181,7 @@ def report_proposal(
     is_claimed = not (is_adopted or awaited or agent.is_air_gapped)
     if is_claimed:
         _check_removed_by(proposal, agent)
-    outdated_keys = release_keys.fetch_outdated_release_keys(agent) if is_adopted else []
+    outdated_keys = outdated_release_keys.fetch_outdated_release_keys(agent) if is_adopted else []
     if as_json:
         awaited = () if is_adopted else awaited
         adopted = is_adopted or is_claimed
@@ -198,8 +198,8 @@ def report_proposal(
             agent, screen, review, has_new_root=proposal.root is not None, stale_signers=stale_signers
         )
         for key in outdated_keys:
-            screen.say(Severity.WARNING, f"{release_keys.outdated_key_warning(key)}.")
-            screen.add(release_keys.NEXT_STEP)
+            screen.say(Severity.WARNING, f"{outdated_release_keys.outdated_key_warning(key)}.")
+            screen.add(outdated_release_keys.NEXT_STEP)
             screen.command("To check again:", agent.home.command("doctor"))
     elif is_claimed:
         screen.say(

@@ -12,8 +12,8 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
+from quorumseal.rules.artifact_kinds import images_in
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.images import images_in
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.publication import bundle_name
 from quorumseal.rules.validity import Validity, validity_of

@@ -13,7 +13,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, images_in
+from quorumseal.rules.artifact_kinds import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _OTHER_IMAGE: Final = "does not match the image in the request"

@@ -30,7 +30,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_witness_name
-from signer_agent.signing import release_keys
+from signer_agent.signing import outdated_release_keys
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
@@ -149,5 +149,5 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:
-    for key in release_keys.fetch_outdated_release_keys(agent):
-        yield warning(release_keys.outdated_key_warning(key), release_keys.NEXT_STEP)
+    for key in outdated_release_keys.fetch_outdated_release_keys(agent):
+        yield warning(outdated_release_keys.outdated_key_warning(key), outdated_release_keys.NEXT_STEP)

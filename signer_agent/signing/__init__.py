@@ -6,5 +6,6 @@ signs it, and sends it to the coordinator. It also validates the text that a sig
 reason for a rejection.
 
 Two modules support policy changes. ``pending_proposals`` finds the valid proposals that are waiting for
-signatures, and ``release_keys`` checks that the holders of release keys have received the active policy.
+signatures, and ``outdated_release_keys`` checks that the holders of release keys have received the active
+policy.
 """

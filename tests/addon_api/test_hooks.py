@@ -43,8 +43,8 @@ import quorumseal_addons.release_key.platform_signing.verification
 import quorumseal_addons.release_key.policy_updates
 import quorumseal_addons.release_key.service
 import quorumseal_addons.release_key.sign_command
+import quorumseal_addons.release_key.threshold.holder_service
 import quorumseal_addons.release_key.threshold.reshare_command
-import quorumseal_addons.release_key.threshold.service
 import quorumseal_addons.timestamps.service
 import quorumseal_addons.timestamps.verification
 import signer_agent.addon_host
@@ -119,7 +119,7 @@ def test_every_hook_loads_a_module_that_implements_its_protocol() -> None:
 
 def test_every_service_accepts_the_host_that_runs_it() -> None:
     in_agent: list[Service[AgentHost]] = [
-        quorumseal_addons.release_key.threshold.service,
+        quorumseal_addons.release_key.threshold.holder_service,
         quorumseal_addons.dashboard.phone.page_integrity,
     ]
     in_coordinator: list[Service[SubscriberHost]] = [

@@ -25,7 +25,7 @@ def host_of(served: GrpcOrg) -> SubscriberHost:
 @pytest.mark.slow
 def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
-        served.ask()
+        served.submit_request()
         assert [stored.position for stored in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
         for note in (b"first", b"second"):
             host_of(served).put_value("mail", "bookmark", note)

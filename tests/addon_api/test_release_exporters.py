@@ -50,7 +50,7 @@ class Site:
         self.signed.append(ceremony_state.release)
 
     def release(self, version: str) -> Request:
-        asked = self.served.approve(self.served.ask(version))
+        asked = self.served.approve(self.served.submit_request(version))
         self.served.witness()
         return asked
 
@@ -75,7 +75,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
 
 @pytest.mark.slow
 def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_committed(site: Site) -> None:
-    first = site.served.approve(site.served.ask("1.0"))
+    first = site.served.approve(site.served.submit_request("1.0"))
     site.work()
     assert site.signed == []
     site.served.witness()

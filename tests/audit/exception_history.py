@@ -16,22 +16,22 @@ SCANNED = replace(
 def eventful() -> AuditHarness:
     org = AuditHarness()
     evidence = (Evidence(name="tests.xml", attachment=org.attach("<tests/>")),)
-    org.release("1.0", notes=org.because("The first", evidence=evidence))
+    org.release("1.0", notes=org.request_notes("The first", evidence=evidence))
 
-    warned = org.ask(version="1.1")
+    warned = org.submit_request(version="1.1")
     org.declare(Extension, "rita", request=warned.digest, deadline=org.now + 5 * DAY)
-    org.approve(warned, "alice", notes=org.found(SCRIPT, BUILT, why="=Our helper"))
+    org.approve(warned, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="=Our helper"))
     org.approve(warned, "carol")
-    org.reject(org.ask(version="1.2"), "carol")
+    org.reject(org.submit_request(version="1.2"), "carol")
     org.release("1.2", by="bob dan")
 
     org.wait(30 * DAY)  # February
-    urgent = org.release("2.0", "break-glass", notes=org.because("Logins fail"))
+    urgent = org.release("2.0", "break-glass", notes=org.request_notes("Logins fail"))
     org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate"))
     org.release("2.0")
     org.release("2.1", "break-glass")
     revocation = org.release("1.0", "revoke")
-    org.release("1.0", lifts=frozenset({org.case(revocation).chain[-1].entry.digest}))
+    org.release("1.0", lifts=frozenset({org.ceremony_state_of(revocation).chain[-1].entry.digest}))
 
     org.wait(30 * DAY)  # March
     before_theft = org.state.witness_state.head
@@ -49,5 +49,5 @@ def eventful() -> AuditHarness:
     org.change(rules=(SCANNED, *POLICY.rules[1:]))
     org.release("3.3", waivers=names("scan"))
     org.change(log=witnessed_log(origin="log.acme.example/2"))
-    org.look()
+    org.cosign_checkpoint()
     return org

@@ -11,7 +11,7 @@ from quorumseal.kernel.documents import write_file
 from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.transfer_files import Item, write_transfer_file
 from quorumseal.wire.transport import LogPage
-from tests.harness.operator_cli import type_in
+from tests.harness.operator_cli import run_operator_command
 from tests.harness.org_with_findings import OrgWithFindings
 from tests.harness.process_org import CommandResult
 
@@ -42,7 +42,7 @@ class AuditHarness(OrgWithFindings):
 
 
 def run(line: str) -> CommandResult:
-    return type_in(line, ends=None)
+    return run_operator_command(line, exit_code=None)
 
 
 def hand_over(org: AuditHarness, name: str = "log") -> str:

@@ -22,7 +22,9 @@ from tests.harness.keys import secret
 
 def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
     for label in by.split():
-        org.force("statement", approval(label, asked, org.now, ROLES, notes=org.found()).to_json(), asked)
+        org.force(
+            "statement", approval(label, asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
+        )
     return asked
 
 
@@ -37,18 +39,18 @@ def force_request(org: AuditHarness, asked: Request) -> Request:
 
 
 def skip_veto_window(org: AuditHarness) -> None:
-    force_commit(org, org.approve(org.ask("rita", "break-glass")))
+    force_commit(org, org.approve(org.submit_request("rita", "break-glass")))
 
 
 def count_late_approval(org: AuditHarness) -> None:
-    asked = org.approve(org.ask(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
+    asked = org.approve(org.submit_request(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
     org.now += 2 * HOUR
     force_commit(org, force_approvals(org, asked, "carol"))
 
 
 def count_blocked_key(org: AuditHarness) -> None:
     org.block("dan", "alice bob")
-    force_commit(org, force_approvals(org, org.ask(), "alice dan"))
+    force_commit(org, force_approvals(org, org.submit_request(), "alice dan"))
 
 
 def exceed_quota(org: AuditHarness) -> None:
@@ -63,46 +65,46 @@ def take_other_bytes(org: AuditHarness) -> None:
 
 
 def withhold_commit(org: AuditHarness) -> None:
-    asked = force_approvals(org, org.ask())
+    asked = force_approvals(org, org.submit_request())
     org.now += HOUR
     force_commit(org, asked)
 
 
 def abort_despite_quorum(org: AuditHarness) -> None:
-    org.force("abort", {"ending": "expired"}, force_approvals(org, org.ask()))
+    org.force("abort", {"ending": "expired"}, force_approvals(org, org.submit_request()))
 
 
 def ignore_veto(org: AuditHarness) -> None:
-    asked = org.ask()
+    asked = org.submit_request()
     org.force("statement", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
 def ignore_deadline(org: AuditHarness) -> None:
-    org.ask()
+    org.submit_request()
     org.now += 4 * DAY
     org.force("status", {"head": org.state.witness_state.head})
 
 
 def ignore_successor(org: AuditHarness) -> None:
-    first = org.ask()
+    first = org.submit_request()
     force_request(
         org, org.draft(notes=RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json())
     )
 
 
 def ignore_rival(org: AuditHarness) -> None:
-    org.ask("bob", artifacts=(subject(content=b"other"),))
-    force_commit(org, force_approvals(org, org.ask()))
+    org.submit_request("bob", artifacts=(subject(content=b"other"),))
+    force_commit(org, force_approvals(org, org.submit_request()))
 
 
 def park_veto(org: AuditHarness) -> None:
-    asked = org.ask()
+    asked = org.submit_request()
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
 def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
     def write(org: AuditHarness) -> None:
-        asked = org.ask()
+        asked = org.submit_request()
         said = Extension(signer=signer, signed_at=org.now, request=asked.digest, deadline=org.now + 5 * DAY)
         org.force("note", sign(said, by).to_json(), asked)
 
@@ -111,8 +113,8 @@ def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
 
 def skip_daily_status(org: AuditHarness) -> None:
     org.now += 2 * DAY
-    org.ask()
-    org.ask(version="2.0")
+    org.submit_request()
+    org.submit_request(version="2.0")
 
 
 ATTACKS = [
@@ -132,7 +134,7 @@ ATTACKS = [
     (withhold_commit, "withheld", "withheld the commit entry for widget@1.0"),
     (abort_despite_quorum, "aborted", "as expired, although the request had reached quorum"),
     (
-        lambda o: o.force("abort", {"ending": "rejected"}, o.ask()),
+        lambda o: o.force("abort", {"ending": "rejected"}, o.submit_request()),
         "aborted",
         "as rejected, although the request was still open",
     ),
@@ -145,7 +147,11 @@ ATTACKS = [
     (note_extension("rita", by="bob"), "forged", "in rita's name"),
     (note_extension("bob", by="bob"), "note", "only the requester can extend"),
     (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "a note that is invalid"),
-    (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
+    (
+        lambda o: o.force("commit", None, force_approvals(o, o.submit_request())),
+        "status",
+        "withheld a status entry",
+    ),
     (skip_daily_status, "status", "withheld a status entry"),
 ]
 
@@ -155,9 +161,9 @@ def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded(
     org = AuditHarness(log=witnessed_log("alice ci"))
     for _ in range(48):
         org.wait(HOUR)
-        org.look("ci")
+        org.cosign_checkpoint("ci")
     org.now += 5 * HOUR
-    org.ask()
+    org.submit_request()
     assert sum(logged.entry.type == "status" for logged in org.store.entries) == 49
     assert check(org).exit == 0
 
@@ -176,7 +182,7 @@ def test_each_breach_of_the_coordinator_is_named(
 
 def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
     org = AuditHarness()
-    request = org.ask("rita")
+    request = org.submit_request("rita")
     keys = keys_of("rita", org.state.policy, org.state.root)
     block = KeyBlock(signer="rita", signed_at=org.now, policy=request.policy, owner="rita", keys=keys)
     org.force("note", sign(block, "rita").to_json())
@@ -207,7 +213,7 @@ def act_at_random(org: AuditHarness, random: Random) -> None:
                 supersedes=asked.digest if asked and random.random() < 0.3 else None,
             )
             action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
-            org.ask(who, action, version, notes=notes.to_json())
+            org.submit_request(who, action, version, notes=notes.to_json())
         case 4 if asked:
             org.reject(asked, who)
         case 5 if asked:
@@ -215,7 +221,7 @@ def act_at_random(org: AuditHarness, random: Random) -> None:
         case 6 | 7:
             org.wait(random.choice([MINUTE, 11 * MINUTE, 5 * HOUR, 2 * DAY]))
         case 8 | 9:
-            org.look()
+            org.cosign_checkpoint()
         case 10:
             org.block("dan", who) if random.random() < 0.3 else org.change()
         case _ if asked:
@@ -289,7 +295,7 @@ def count_blocked_key_for_unreadable_request(org: AuditHarness) -> None:
 
 
 def admit_unreadable_approval_after_rejection(org: AuditHarness) -> None:
-    request = org.reject(org.ask(), "bob")
+    request = org.reject(org.submit_request(), "bob")
     org.force("statement", approval("bob", request, org.now, ROLES, notes=UNKNOWN).to_json(), request)
 
 
@@ -325,8 +331,8 @@ def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
 
 def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
     org = AuditHarness()
-    org.declare(Rejection, "rita", request=org.ask().digest, roles=frozenset(), notes=UNKNOWN)
-    org.look()
+    org.declare(Rejection, "rita", request=org.submit_request().digest, roles=frozenset(), notes=UNKNOWN)
+    org.cosign_checkpoint()
     answer = check(org)
     assert answer.exit == 0
     assert "cannot read the notes of a rejection or block that rita signed" in answer.text
@@ -336,8 +342,8 @@ def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() 
 
 def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:
     org = AuditHarness()
-    request = org.approve(org.ask(), "alice", notes={})
-    original = org.case(request).ceremony.decisions[0].decision.digest
+    request = org.approve(org.submit_request(), "alice", notes={})
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.change()
     resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
     rows = ask(org, "approvals")

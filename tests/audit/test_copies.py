@@ -33,7 +33,7 @@ from tests.harness.keys import secret
 def released(*versions: str) -> AuditHarness:
     org = AuditHarness()
     for version in versions:
-        org.release(version, notes=org.because(f"Why {version}"))
+        org.release(version, notes=org.request_notes(f"Why {version}"))
     return org
 
 
@@ -248,7 +248,7 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
 
 def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:
     org = released("1.0")
-    asked = org.ask(version="2.0")
+    asked = org.submit_request(version="2.0")
     org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
     lines = [
         json.loads(line)

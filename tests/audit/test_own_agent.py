@@ -10,7 +10,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 
 @pytest.mark.slow
 def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
     code = team.run("alice", "policy show --json").json["code"]
     team.run("olga", f"join {line} --code '{code}' --no-at-login --yes")
@@ -19,8 +19,8 @@ def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessO
 
     team.run("olga", "audit export pack")
     team.stop()
-    assert "could not update its copy of the log" in team.run("olga", "audit check", ends=7).text
-    team.run("consumer", f"audit check {team.machine('olga') / 'pack'} --trust trust.json")
+    assert "could not update its copy of the log" in team.run("olga", "audit check", exit_code=7).text
+    team.run("consumer", f"audit check {team.computer('olga') / 'pack'} --trust trust.json")
 
     following = team.spawn("olga", f"audit export --follow --position {checked['entries']}")
     team.serve()

@@ -26,7 +26,7 @@ def quarter() -> AuditHarness:
 
 def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows() -> None:
     (org := AuditHarness()).release()
-    org.reject(org.ask(version="2.0"), "rita")
+    org.reject(org.submit_request(version="2.0"), "rita")
     org.release("2.0")
     org.change(expires=org.now + 400 * DAY)
     answer = check(org)
@@ -41,9 +41,9 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
 
 def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
     org = AuditHarness()
-    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
-    org.approve(asked, "carol", notes=org.found(SCRIPT, replace(SCRIPT, code="tests")))
-    org.look()
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, replace(SCRIPT, code="tests")))
+    org.cosign_checkpoint()
     assert explained(org)["warnings"] == [
         "alice approved widget@1.0, accepting 1 warning: script; carol accepted 2 warnings: script and tests"
     ]
@@ -185,7 +185,7 @@ def test_people_are_told_with_their_roles_over_time() -> None:
 
 def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
     org = AuditHarness()
-    org.reject(org.ask("bob", "break-glass"), "carol")
+    org.reject(org.submit_request("bob", "break-glass"), "carol")
     late = org.release("2.0", "break-glass")
     org.wait(4 * DAY)
     org.declare(Report, "alice", request=late.digest, text=org.attach("Sorry"))
@@ -207,7 +207,9 @@ def test_a_new_log_is_told_with_what_it_dropped() -> None:
 
 def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
     org = AuditHarness()
-    org.approve(org.approve(org.ask(), "alice", notes=(notes := org.found(SCRIPT))), "carol")
+    org.approve(
+        org.approve(org.submit_request(), "alice", notes=(notes := org.decision_notes(SCRIPT))), "carol"
+    )
     del org.attachments[notes["findings"]]
     assert check(org).exit == 7
     run(f"audit export pack --log {hand_over(org)}")
@@ -240,7 +242,7 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
     "text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"]
 )
 def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
-    (org := AuditHarness()).release(action="break-glass", notes=org.because(text))
+    (org := AuditHarness()).release(action="break-glass", notes=org.request_notes(text))
     table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
     _, row = table.splitlines()
     assert row.isprintable()

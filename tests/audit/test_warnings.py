@@ -13,7 +13,7 @@ from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
 from tests.harness.documents import DAY, approval, need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT
 
 WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
@@ -28,10 +28,10 @@ OLDER, NEWER = (
 def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
     """Approve a release. Each approval is a key name, followed by the findings that its signer saw."""
     org = AuditHarness(**policy)
-    asked = org.ask(action=action)
+    asked = org.submit_request(action=action)
     for by, *findings in approvals:
-        org.approve(asked, by, notes=org.found(*findings))
-    org.look()
+        org.approve(asked, by, notes=org.decision_notes(*findings))
+    org.cosign_checkpoint()
     assert ask(org, "releases")[0]["state"] in ("approved", "published")
     return org
 
@@ -83,7 +83,7 @@ def test_agents_disagree_where_their_warnings_or_baselines_differ(
 
 
 def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
-    three = (rule("release", (need("engineering"), need("security", 2)), ASKERS),)
+    three = (rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),)
     org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
     assert ask(org, "disagreements") == []
     assert "bob (by passkey) approved widget@1.0, accepting 1 warning" in ask(org, "warnings")[0]["says"]
@@ -91,10 +91,10 @@ def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -
 
 def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
-    rules = (rule("release", (*QUORUM, need("scanners")), ASKERS),)
+    rules = (rule("release", (*QUORUM, need("scanners")), REQUESTER_ROLES),)
     org = AuditHarness(signers=signers, rules=rules)
-    org.approve(org.approve(org.ask(), "scanner", "scanners", notes=org.found(SCRIPT)))
-    org.look()
+    org.approve(org.approve(org.submit_request(), "scanner", "scanners", notes=org.decision_notes(SCRIPT)))
+    org.cosign_checkpoint()
     assert explained(org) == {
         "warnings": ["scanner (machine signer) approved widget@1.0, accepting 1 warning: script"],
         "disagreements": ["alice, carol, and scanner (machine signer) had different findings for widget@1.0"],
@@ -104,10 +104,12 @@ def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
 
 def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
     org = AuditHarness()
-    asked = org.approve(org.ask(), "dan", notes=org.found(SCRIPT))
-    org.force("statement", approval("dan", asked, org.now, ROLES, notes=org.found()).to_json(), asked)
+    asked = org.approve(org.submit_request(), "dan", notes=org.decision_notes(SCRIPT))
+    org.force(
+        "statement", approval("dan", asked, org.now, ROLES, notes=org.decision_notes()).to_json(), asked
+    )
     org.approve(asked, "alice")
-    org.look()
+    org.cosign_checkpoint()
     assert ask(org, "warnings")[0]["warned"] == ["dan"]
     assert ask(org, "disagreements")[0]["found"] == [
         "reported only by dan, script: A new script runs\nnode setup.js"
@@ -116,9 +118,12 @@ def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
 
 def test_a_break_glass_is_asked_about_like_any_release() -> None:
     org = AuditHarness()
-    org.approve(org.approve(org.ask(action="break-glass"), "alice", notes=org.found(SCRIPT)), "carol")
+    org.approve(
+        org.approve(org.submit_request(action="break-glass"), "alice", notes=org.decision_notes(SCRIPT)),
+        "carol",
+    )
     org.wait(DAY)
-    org.look()
+    org.cosign_checkpoint()
     for question in ("warnings", "disagreements"):
         [row] = ask(org, question)
         assert (row["action"], "break-glass" in row["says"]) == ("break-glass", True)
@@ -127,7 +132,7 @@ def test_a_break_glass_is_asked_about_like_any_release() -> None:
 @pytest.mark.parametrize("question", ["warnings", "disagreements"])
 def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
     org = approved(("alice", SCRIPT), ("carol",))
-    del org.attachments[org.found(SCRIPT)["findings"]]
+    del org.attachments[org.decision_notes(SCRIPT)["findings"]]
     copy = run(f"audit query {question} --log {hand_over(org)} --json")
     assert (copy.exit, copy.json["rows"]) == (7, [])
     run(f"audit export pack --log {hand_over(org)}")
@@ -141,10 +146,10 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
 
 def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
     org = AuditHarness()
-    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     org.wait(DAY)
     org.approve(asked, "carol")
-    org.look()
+    org.cosign_checkpoint()
     assert explained(org, "--until 2024-01-08") == {}
     assert explained(org, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
 
@@ -156,9 +161,9 @@ def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: 
     monkeypatch.setenv("COLUMNS", "80")
     org = AuditHarness()
     hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
-    asked = org.approve(org.ask(), "alice", notes=org.found(hostile, why=text))
-    org.approve(asked, "carol", notes=org.found(SCRIPT, why="I read it"))
-    org.look()
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(hostile, why=text))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, why="I read it"))
+    org.cosign_checkpoint()
     screen = run(f"audit query warnings --log {hand_over(org)}").out
     starts = [line.strip() for line in screen.splitlines() if line.strip().startswith("»")]
     assert [start.partition(":")[0] for start in starts] == [

@@ -223,7 +223,7 @@ def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
     bundle = org.bundle(org.release())
     for _ in range(6):
         org.wait(HOUR)
-        org.look(witness)
+        org.cosign_checkpoint(witness)
     site.put(Published(bundle, org.status_file(), b""))
     (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(org.trust)), indent=2))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
@@ -291,7 +291,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     assert machine.read("did") == "actions/download-artifact\n"
 
 
-@pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for want of actionlint")
+@pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for lack of actionlint")
 @pytest.mark.parametrize("example", ["github-release.yml", "github-signed-release.yml"])
 def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
     tmp_path: Path, example: str

@@ -8,14 +8,14 @@ import pytest
 from tests.ci.harness.oidc_job import found_with_job, run_job
 from tests.harness.database_org import eventually
 from tests.harness.oidc_issuer import issuing
-from tests.harness.process_org import OPERATOR, gather
+from tests.harness.process_org import OPERATOR, open_process_org
 
 pytestmark = pytest.mark.slow
 
 
 def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
-    with gather(tmp_path) as team, issuing() as issuer:
-        address, runner = found_with_job(team, issuer), team.machine("runner")
+    with open_process_org(tmp_path) as team, issuing() as issuer:
+        address, runner = found_with_job(team, issuer), team.computer("runner")
         line = f"request widget@1.0 {team.build('1.0')} --as-job {address}"
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
         assert impostor.code == "coordinator.other_certificate"
@@ -43,7 +43,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         team.publish("widget@1.0")
         assert team.verify("1.0").exit == 0
         assert [path.name for path in runner.iterdir()] == ["widget-1.0.tar.gz"]
-        said = (team.machine(OPERATOR) / "coordinator.log").read_text()
+        said = (team.computer(OPERATOR) / "coordinator.log").read_text()
         assert "eyJ" not in said + "".join(result.text for result in (impostor, stranger, *asked))
 
 
@@ -59,9 +59,9 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
     ],
 )
 def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: str, says: str) -> None:
-    with gather(tmp_path) as team:
-        (team.machine("runner") / "file").write_text("widget")
+    with open_process_org(tmp_path) as team:
+        (team.computer("runner") / "file").write_text("widget")
         team.environment = {"QUORUMSEAL_TOKEN": token}
-        refused = team.run("runner", f"request widget@1.0 {options}", ends=2)
+        refused = team.run("runner", f"request widget@1.0 {options}", exit_code=2)
     assert says in refused.text
     assert "secret" not in refused.text

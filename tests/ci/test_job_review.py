@@ -20,10 +20,10 @@ from quorumseal.terminal.screen import Screen
 from quorumseal_addons.ci.oidc_token import JobRequestParams
 from signer_agent.service.auto_approval import AutoApprover
 from signer_agent.signing.statements import attach
-from tests.harness.agents import open_laptops
+from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, SETTINGS
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.harness.web import page, serving
 from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
@@ -77,7 +77,7 @@ class Acme:
         return "rita" in self.people.signers()
 
     def check_nobody_approves(self, why: str, *, ends: int = 3) -> None:
-        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", ends=ends)
+        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=ends)
         assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
         assert not self.machine_approves()
 
@@ -87,10 +87,13 @@ def acme(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Iterator[Acme]:
     machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
-    rules = rule("release", (*QUORUM, need("builders")), ASKERS), rule("break-glass", QUORUM, ASKERS)
+    rules = (
+        rule("release", (*QUORUM, need("builders")), REQUESTER_ROLES),
+        rule("break-glass", QUORUM, REQUESTER_ROLES),
+    )
     with issuing() as issuer:
         settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
-        with open_laptops(
+        with open_agent_factory(
             tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
         ) as laptops:
             yield Acme(CliOrg(laptops, tmp_path / "work", monkeypatch, capsys), issuer)
@@ -110,7 +113,7 @@ def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
     for name in ("alice", "carol"):
         acme.people.run(name, "approve widget@1.0 --yes")
     assert acme.machine_approves()
-    assert acme.people.cases()[-1].is_committed
+    assert acme.people.ceremony_states()[-1].is_committed
     acme.issuer.keys = {}
     assert "token's key" not in acme.people.run("alice", "review widget@1.0").text
 
@@ -204,7 +207,7 @@ def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
     image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
     acme.ask(artifacts=(*ASK.artifacts, image))
     acme.check_nobody_approves("issued for other files")
-    assert acme.people.refused("alice", "review widget@1.0 --diff", ends=3).code == "job.token"
+    assert acme.people.refused("alice", "review widget@1.0 --diff", exit_code=3).code == "job.token"
 
 
 @pytest.mark.slow
@@ -254,7 +257,7 @@ def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(acme: Acme) -> No
 def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch: pytest.MonkeyPatch) -> None:
     acme.ask()
     monkeypatch.setattr(acme.issuer, "address", "http://127.0.0.1:1")
-    acme.check_nobody_approves("cannot be fetched", ends=7)
+    acme.check_nobody_approves("cannot be fetched", exit_code=7)
 
 
 @pytest.mark.parametrize("parts", [{}, {"job checker": "quorumseal_addons.gone.job_review"}])
@@ -290,14 +293,14 @@ def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme
     acme.people.build(b"worm")
     acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
     for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
-        assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", ends=2).text
+        assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", exit_code=2).text
 
 
 def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_it(acme: Acme) -> None:
     other = acme.people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
     forged = acme.ask(notes={"supersedes": other.digest})
     line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
-    assert acme.people.refused("alice", line, ends=3).code == "job.token"
+    assert acme.people.refused("alice", line, exit_code=3).code == "job.token"
 
 
 def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: Acme) -> None:
@@ -338,7 +341,7 @@ def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
     acme.people.run("alice", "approve --reapprove --yes")
     acme.people.run("carol", "approve widget@1.0 --yes")
     assert acme.machine_approves()
-    assert acme.people.cases()[-1].is_committed
+    assert acme.people.ceremony_states()[-1].is_committed
 
 
 @pytest.mark.parametrize("setting", ["jobs", "accounts"])

@@ -16,7 +16,7 @@ from tests.inspect.archives import entry, tgz
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(not shutil.which("npm"), reason="the example's npm step, for want of npm"),
+    pytest.mark.skipif(not shutil.which("npm"), reason="the example's npm step, for lack of npm"),
 ]
 
 

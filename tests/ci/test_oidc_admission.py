@@ -22,14 +22,14 @@ from quorumseal.rules.notes import require_readable
 from quorumseal.rules.renewal import find_predecessors
 from quorumseal.wire.grpc_client import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
-from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.protobuf_conversion import SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci import oidc_admission
 from quorumseal_addons.ci.oidc_admission import JobResumer
 from quorumseal_addons.ci.oidc_token import JobRequestParams
 from tests.harness.documents import HOUR, rejection, subject
-from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, error_of, now
-from tests.harness.in_memory_org import ROLES, SETTINGS, founding
+from tests.harness.grpc_org import TLS, GrpcOrg, call_raw_rpc, error_of, now
+from tests.harness.in_memory_org import ROLES, SETTINGS, first_proposal
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
 
@@ -48,7 +48,7 @@ class Entrance:
         settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
         served.writer.clock.record_agreement()
         served.writer.run(
-            lambda batch: batch.state_machine.adopt_policy(founding(at=now(), notes=settings.to_json()))
+            lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now(), notes=settings.to_json()))
         ).result()
         self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
@@ -140,8 +140,8 @@ def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(en
     header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
     others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"StartForJob"}:
-        assert error_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
-    assert error_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
+        assert error_of(call_raw_rpc, entrance.served, method, b"", header).code == "caller.token", method
+    assert error_of(call_raw_rpc, entrance.served, "StartForJob", b"").code == "caller.token"
 
 
 def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:

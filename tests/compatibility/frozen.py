@@ -16,7 +16,7 @@ from coordinator.process.server_certificate import make_self_signed
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.wire.invitations import SERVER_NAME
-from tests.harness.operator_cli import vouch_for
+from tests.harness.operator_cli import mark_database_as_unmoved
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
@@ -40,9 +40,9 @@ def soon_after(frozen: Path) -> datetime:
 
 def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
     """Return a copy of the coordinator's directory and of carol's home, with keys, and the team's address."""
-    directory = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
-    home = shutil.copytree(frozen / "home", team.machine("carol") / ".quorumseal")
-    vouch_for(directory / "coordinator.db")
+    directory = shutil.copytree(frozen / "coordinator", team.computer(OPERATOR) / "quorumseal-coordinator")
+    home = shutil.copytree(frozen / "home", team.computer("carol") / ".quorumseal")
+    mark_database_as_unmoved(directory / "coordinator.db")
     write_test_key(directory / "log.key", "log")
     write_agent_keys(home, "carol")
     tls = make_self_signed([SERVER_NAME])

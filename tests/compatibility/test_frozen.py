@@ -76,10 +76,12 @@ def test_its_calls_are_all_there_unchanged(frozen: Path) -> None:
 @each_version
 def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team: ProcessOrg) -> None:
     thaw(frozen, team)
-    shutil.copytree(frozen / "consumer", team.machine("consumer"), dirs_exist_ok=True)
+    shutil.copytree(frozen / "consumer", team.computer("consumer"), dirs_exist_ok=True)
     team.build("1.2")
     set_clock(team, soon_after(frozen) - datetime.now(UTC))
-    record = team.run("carol", f"show widget@1.1 --from {frozen / 'log.transfer'} --json", ends=None).json
+    record = team.run(
+        "carol", f"show widget@1.1 --from {frozen / 'log.transfer'} --json", exit_code=None
+    ).json
     assert fields_of(json.loads((frozen / "record.json").read_bytes())) <= fields_of(record["record"])
     team.serve()
     team.run("carol", "approve widget@1.2 --yes")

@@ -14,7 +14,7 @@ from quorumseal.error_messages import explain_to_member
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
 from tests.compatibility.frozen import FROZEN, soon_after, thaw
-from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of, token_of
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, token_of
 from tests.harness.process_org import ProcessOrg
 
 
@@ -54,12 +54,12 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
 ) -> None:
     with GrpcOrg(str(tmp_path / "database")) as served:
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
-            assert ask_raw(served, "GetPolicy", b"", (*token_of("dan"), *said))
+            assert call_raw_rpc(served, "GetPolicy", b"", (*token_of("dan"), *said))
         monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
-        assert error_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
+        assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "caller.version"
         error = error_of(served.link("dan").read_log, None, 0)
         assert "pipx install --force '.[agent]'" in explain_to_member(error).next_step
-        monkeypatch.setattr("quorumseal.wire.channels.VERSION", "2.0.0")
+        monkeypatch.setattr("quorumseal.wire.rpc_failover.VERSION", "2.0.0")
         assert served.link("dan").read_log(None, 0).entries
 
 

@@ -9,7 +9,7 @@ import pytest
 from quorumseal.frozen import replace
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir, run
 from tests.harness.documents import PolicyFixture
-from tests.harness.example_org import FIRST, FOUNDERS, ROOT, ExampleOrg
+from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ROOT, ExampleOrg
 from tests.harness.process_org import CommandResult
 
 MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
@@ -48,7 +48,9 @@ def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) ->
 
 
 def test_a_status_of_another_organization_is_refused_whatever_it_calls_itself(downloads: ConsumerDir) -> None:
-    other = ExampleOrg(PolicyFixture.found(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, FOUNDERS))
+    other = ExampleOrg(
+        PolicyFixture.create_first(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, INITIAL_SIGNERS)
+    )
     downloads.put("status.json", other.status())
     check_refused(downloads.verify(LINE), 3, "root.not_pinned", "status.json")
 

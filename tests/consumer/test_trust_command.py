@@ -98,7 +98,7 @@ def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
     entry, outcomes, asked = (
         acme.log.entries[-1],
         acme.outcomes(),
-        acme.approve(acme.ask(action=action), "alice bob carol dan"),
+        acme.approve(acme.submit_request(action=action), "alice bob carol dan"),
     )
     acme.commit(asked)
     assert update(downloads, acme.log.status_file(entry, outcomes, acme.now, recent=[asked])) == (0, None)
@@ -114,9 +114,9 @@ def test_no_revocation_of_either_file_is_lost(downloads: ConsumerDir, changes_po
     acme = downloads.acme
     outcomes = acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
-    acme.look()
+    acme.run_witnesses()
     log, acme.log = acme.log, acme.log.fork()
-    asked = acme.approve(acme.ask(action="revoke"), "alice bob carol dan")
+    asked = acme.approve(acme.submit_request(action="revoke"), "alice bob carol dan")
     acme.log.commit(asked, acme.now)
     revoking = acme.log.status_file(entry, outcomes, acme.now, recent=[asked])
     acme.log, acme.now = log, acme.now + HOUR

@@ -31,15 +31,15 @@ def org_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
         for number, text in enumerate(texts[:8])
     )
     evidence = (Evidence(name="tests.xml", attachment=org.attach(all_of_them)),)
-    notes = org.because(all_of_them, evidence=evidence)
+    notes = org.request_notes(all_of_them, evidence=evidence)
     asked = org.draft(action="break-glass", artifacts=files, notes=notes)
     org.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
     found = (
         Finding(code=f"c{n}", mark=Severity.CRITICAL, says=text, quotes=(text,))
         for n, text in enumerate(texts)
     )
-    org.approve(asked, notes=org.found(*found, why=all_of_them))
+    org.approve(asked, notes=org.decision_notes(*found, why=all_of_them))
     org.wait(org.settings.veto_window)
-    org.look()
+    org.cosign_checkpoint()
     org.declare(Report, "alice", request=asked.digest, text=org.attach(all_of_them))
     return org

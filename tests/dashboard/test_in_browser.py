@@ -17,7 +17,7 @@ from tests.harness.org_with_findings import OrgWithFindings
 CHROMIUM = shutil.which("chromium")
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for want of chromium"),
+    pytest.mark.skipif(not CHROMIUM, reason="the pages were not seen in a browser, for lack of chromium"),
 ]
 AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
 VIOLATIONS = """async () => {
@@ -73,7 +73,7 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
 
 def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(page: Page) -> None:
     org = OrgWithFindings(at=FOUNDED)
-    asked = org.ask()
+    asked = org.submit_request()
     with showing(org) as pages:
         page.goto(pages.url("/releases/widget/1.0"))
         page.get_by_label("Copy the command").click()

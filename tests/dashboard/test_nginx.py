@@ -81,7 +81,7 @@ def test_the_settings_for_oauth2_proxy_fit_the_example_and_admit_one_group() -> 
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(NGINX is None, reason="the example for a proxy was not run, for want of nginx")
+@pytest.mark.skipif(NGINX is None, reason="the example for a proxy was not run, for lack of nginx")
 def test_only_who_has_signed_in_reads_pages_also_by_way_of_the_phones_path(
     tmp_path: Path, database_url: str
 ) -> None:
@@ -89,7 +89,7 @@ def test_only_who_has_signed_in_reads_pages_also_by_way_of_the_phones_path(
     settings = tmp_path / "coordinator.toml"
     settings.write_text("\n".join(line[1:] for line in text.splitlines() if line.startswith("#   ")))
     with GrpcOrg(database_url) as served, nginx(tmp_path, text) as address:
-        served.approve(served.ask())
+        served.approve(served.submit_request())
         served.witness()
         host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), settings)
         (thread,) = start_services(["quorumseal_addons.dashboard.service"], host, stop)

@@ -67,9 +67,9 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
     org = OrgWithFindings(at=FOUNDED, rules=rules, notes=demo.to_json())
     org.release("1.0", "break-glass")
     org.wait(4 * DAY)
-    org.reject(org.ask(version="1.1"), "carol")
+    org.reject(org.submit_request(version="1.1"), "carol")
     org.release("1.1", waivers=names("scan"))
-    org.ask(action="revoke", version="1.1")
+    org.submit_request(action="revoke", version="1.1")
     org.release("1.2", waivers=names("scan"), witness="")
     org.block("dan", "alice bob")
     expected = {
@@ -103,9 +103,9 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
 
 def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
     org = OrgWithFindings(at=FOUNDED)
-    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
-    org.approve(asked, "carol", notes=org.found(SCRIPT, FAILED))
-    org.look()
+    asked = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.approve(asked, "carol", notes=org.decision_notes(SCRIPT, FAILED))
+    org.cosign_checkpoint()
     with showing(org) as pages:
         audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
     assert "alice approved the release and accepted 1 warning; carol accepted 2 warnings" in audit
@@ -114,9 +114,9 @@ def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> Non
 
 def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
     org = OrgWithFindings(at=FOUNDED)
-    findings = org.found()
-    request = org.approve(org.ask(), "alice", notes=findings)
-    original = org.case(request).ceremony.decisions[0].decision.digest
+    findings = org.decision_notes()
+    request = org.approve(org.submit_request(), "alice", notes=findings)
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.change()
     resumed = org.approve(org.resume(request), "alice", "engineering", notes=findings | {"renews": original})
     org.approve(resumed, "carol")
@@ -129,7 +129,7 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
 
 def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:
     org = OrgWithFindings(at=FOUNDED)
-    asked = org.approve(org.ask(), "carol", notes=org.found(SCRIPT))
+    asked = org.approve(org.submit_request(), "carol", notes=org.decision_notes(SCRIPT))
     for behind_sign_in in (False, True):
         with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             everything = "".join(pages.get(path).html for path in (*HOSTILE_PATHS, "/search?find=widget"))
@@ -152,7 +152,7 @@ def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> Non
 
 def test_a_long_text_is_cut_and_says_so() -> None:
     org = OrgWithFindings(at=FOUNDED)
-    org.ask(notes=org.because("line\n" * 700))
+    org.submit_request(notes=org.request_notes("line\n" * 700))
     with showing(org) as pages:
         html = pages.get("/releases/widget/1.0").html
     assert html.count("<br>") < 12

@@ -17,8 +17,8 @@ CHECK = "audit check pack --trust trust.json"
 def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     monkeypatch.chdir(tmp_path)
     org = AuditHarness()
-    org.approve(org.ask(), notes=org.found(SCRIPT))
-    org.look()
+    org.approve(org.submit_request(), notes=org.decision_notes(SCRIPT))
+    org.cosign_checkpoint()
     return f"audit export pack --log {hand_over(org)}"
 
 

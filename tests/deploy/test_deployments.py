@@ -27,7 +27,7 @@ POD = next(yaml.safe_load_all((DEPLOY / "kubernetes" / "coordinator.yaml").read_
 
 def judge(program: str, *words: str | Path) -> str:
     if shutil.which(program) is None:
-        pytest.skip(f"a deployment, for want of {program}")
+        pytest.skip(f"a deployment, for lack of {program}")
     done = subprocess.run([program, *words], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stderr
@@ -88,13 +88,13 @@ def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
 ) -> None:
     plan = "acme --product widget --signer alice=engineering --signer bob=security"
     team.run(OPERATOR, f"coordinator init {plan} --address {team.address} --database {postgresql_url}")
-    secret = team.machine(OPERATOR) / "quorumseal-coordinator"
+    secret = team.computer(OPERATOR) / "quorumseal-coordinator"
     shutil.rmtree(secret / "published", ignore_errors=True)
     for file in secret.iterdir():
         file.chmod(0o440)
     probes = {"first": free_address(), "second": free_address()}
     for pod, probe in probes.items():
-        directory = team.machine(pod) / "quorumseal-coordinator"
+        directory = team.computer(pod) / "quorumseal-coordinator"
         command = [
             argument.replace("/etc/quorumseal", str(secret))
             for argument in POD["initContainers"][0]["command"]

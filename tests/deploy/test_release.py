@@ -112,6 +112,6 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
 
 @pytest.mark.slow
 def test_the_projects_own_policy_needs_the_rebuilder(team: ProcessOrg) -> None:
-    team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
+    team.copy_to("alice", ROOT / "docs/examples/releasing/policy.toml")
     summary = team.run("alice", "policy check policy.toml").text
     assert "Requires 2 approvals from maintainers and 1 approval from rebuilders" in summary

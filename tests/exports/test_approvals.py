@@ -14,7 +14,7 @@ from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.addon_api.host import start_services
 from quorumseal.kernel.statements import Request
 from quorumseal_addons.exports import service
-from tests.harness.agents import open_laptops
+from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.database_org import eventually
 from tests.harness.documents import signer
@@ -33,21 +33,21 @@ def people(
         signer(KEYS[member.name], *member.roles) if member.name in KEYS else member
         for member in POLICY.signers
     )
-    with open_laptops(tmp_path, signers=tuple(signers)) as laptops:
+    with open_agent_factory(tmp_path, signers=tuple(signers)) as laptops:
         yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 
 
 def export_line(people: CliOrg, asked: Request) -> str:
-    people.org.look()
+    people.org.cosign_checkpoint()
     people.build(people.org.bundle(asked), "bundle.json")
     people.build(people.org.status_file(), "status.json")
     return f"export approvals bundle.json --trust {people.laptops.home('rita').trust_file} --to out --json"
 
 
-@pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for want of cosign")
+@pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for lack of cosign")
 def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
     people.run("rita", "request widget@1.0 widget.tar.gz --yes")
-    asked = people.org.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
+    asked = people.org.approve(people.ceremony_states()[0].request, "alice/p256 bob dan/stick")
     rows = people.run("rita", export_line(people, asked)).json["approvals"]
     commands = [row[tool] for row in rows for tool in ("cosign", "openssl", "ssh-keygen") if tool in row]
     assert len(commands) == 5
@@ -57,7 +57,7 @@ def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
 def test_nothing_is_written_of_a_release_that_is_revoked(people: CliOrg) -> None:
     asked = people.org.release()
     people.org.release(action="revoke")
-    people.run("rita", export_line(people, asked), ends=4)
+    people.run("rita", export_line(people, asked), exit_code=4)
     assert not (people.directory / "out").exists()
 
 
@@ -66,7 +66,7 @@ def test_the_coordinator_publishes_them_if_its_settings_say_so(tmp_path: Path) -
     settings.write_text("")
     with GrpcOrg(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
         host = CoordinatorHost(served.writer, BundleWriter(served.writer, []), settings)
-        asked = served.approve(served.ask())
+        asked = served.approve(served.submit_request())
         served.witness()
         service.serve(host, stop)  # returns at once
         settings.write_text("[exports]\napprovals = true\n")

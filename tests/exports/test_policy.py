@@ -14,7 +14,7 @@ from quorumseal.kernel.quorum import fill_seats
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.podman_openshift import write_openshift_policy, write_podman_policy
 from quorumseal_addons.exports.requirements import SignatureRequirement, build_requirement
-from tests.harness.agents import open_laptops
+from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.database_org import refuses
 from tests.harness.documents import DAY, names, need, rule, signer
@@ -112,18 +112,18 @@ def test_podman_and_openshift_demand_the_release_key_and_the_signed_name(
 def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with open_laptops(tmp_path, signers=PLAIN) as laptops:
+    with open_agent_factory(tmp_path, signers=PLAIN) as laptops:
         people = CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
-        people.org.look()
+        people.org.cosign_checkpoint()
         people.run("rita", "fetch --status")
         people.run("rita", "export policy cosign widget --to own.sh")
         trust = laptops.home("rita").trust_file
         outside = f"--to out.sh --trust {trust} --status status.json"
         people.run("rita", f"export policy cosign widget {outside}")
         for line in (f"cosign widget {IMAGE}", "kyverno widget", f"kyverno widget {IMAGE}:1", "cosign none"):
-            people.run("rita", f"export policy {line} {outside}", ends=2)
-        people.run("rita", f"export policy podman widget {IMAGE} {outside}", ends=3)
+            people.run("rita", f"export policy {line} {outside}", exit_code=2)
+        people.run("rita", f"export policy podman widget {IMAGE} {outside}", exit_code=3)
         monkeypatch.setattr("quorumseal.kernel.status.MAX_CLOCK_SKEW", -DAY)  # as if its clock were wrong
-        people.run("rita", f"export policy kyverno widget {IMAGE} {outside}", ends=7)
+        people.run("rita", f"export policy kyverno widget {IMAGE} {outside}", exit_code=7)
         monkeypatch.undo()
         assert (people.directory / "out.sh").read_text() == (people.directory / "own.sh").read_text()

@@ -11,7 +11,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from quorumseal.rules.images import digest_text
+from quorumseal.rules.artifact_kinds import digest_text
 from quorumseal.rules.notes import DecisionNotes
 from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.requirements import build_requirement

@@ -67,7 +67,7 @@ def main() -> int:
         parser.error(f"there is no target {min(unknown)}")
     for target in asked.targets:
         if target not in NAMES and shutil.which("go") is None:
-            sys.stdout.write(f"{target:16}NOT RUN, for want of Go\n")
+            sys.stdout.write(f"{target:16}NOT RUN, for lack of Go\n")
             continue
         name, directory = target.removeprefix("go-"), PROJECT / "build/fuzz" / target
         (directory / "inputs").mkdir(parents=True, exist_ok=True)

@@ -88,7 +88,7 @@ def test_it_gives_only_advice_that_is_new() -> None:
 
 def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
     org = OrgFromPolicyFile()
-    org.ask()
+    org.submit_request()
     assert notice_texts(review(org, org.wish(renew=True)).consequences) == [
         "The new policy interrupts these open requests: widget@1.0.",
     ]

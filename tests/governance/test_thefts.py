@@ -8,11 +8,11 @@ import pytest
 
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.facts import PolicyError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_context import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
+from quorumseal.governance.report_types import PolicyError
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.policy_text.changes import change_text
@@ -155,7 +155,7 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
     org = OrgFromPolicyFile()
-    asked = org.ask()
+    asked = org.submit_request()
     org.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
     org.approve(asked)
     org.release("1.1")
@@ -170,7 +170,7 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
     head, theft = org.state.witness_state.head, org.now + HOUR
     org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
     org.now += DAY
-    org.look("bob")
+    org.cosign_checkpoint("bob")
     assert {*good_until(org, revoke=names("carol"), since=theft).values()} == {head}
     said = review(org, theft, revoke=names("carol"))
     assert said.invalidated == said.unproven == ("widget@1.1",)

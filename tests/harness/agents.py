@@ -178,7 +178,7 @@ class AgentFactory:
 
 
 @contextmanager
-def open_laptops(directory: Path, **changes: Any) -> Iterator[AgentFactory]:
+def open_agent_factory(directory: Path, **changes: Any) -> Iterator[AgentFactory]:
     """Yield an ``AgentFactory``, and close its agents afterward. ``changes`` overrides policy fields."""
     with ExitStack() as stack:
         yield AgentFactory(directory, stack, **changes)

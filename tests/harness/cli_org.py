@@ -89,8 +89,8 @@ class CliOrg:
         (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / name).write_bytes(content)
 
-    def run(self, who: str, line: str, *typed: Typed, ends: int = 0) -> CommandResult:
-        """Run ``quorumseal LINE`` as the member ``who``, and assert that its exit code is ``ends``.
+    def run(self, who: str, line: str, *typed: Typed, exit_code: int = 0) -> CommandResult:
+        """Run ``quorumseal LINE`` as the member ``who``, and assert that its exit code is ``exit_code``.
 
         If ``typed`` contains answers, standard input acts as a terminal, and the command must read all of
         them.
@@ -105,20 +105,22 @@ class CliOrg:
         finally:
             os.close(ours)
             os.close(theirs)
-        assert (answer.exit, keyboard.lines) == (ends, []), answer.out + answer.err
+        assert (answer.exit, keyboard.lines) == (exit_code, []), answer.out + answer.err
         return answer
 
-    def refused(self, who: str, line: str, *typed: Typed, ends: int = 3) -> CommandResult:
+    def refused(self, who: str, line: str, *typed: Typed, exit_code: int = 3) -> CommandResult:
         """Run a command, and assert that it submits no statement to the coordinator."""
         before = self.link.calls.count("submit")
-        answer = self.run(who, line, *typed, ends=ends)
+        answer = self.run(who, line, *typed, exit_code=exit_code)
         assert self.link.calls.count("submit") == before
         return answer
 
-    def paste(self, who: str, answer: CommandResult, *, ends: int = 0) -> CommandResult:
+    def paste(self, who: str, answer: CommandResult, *, exit_code: int = 0) -> CommandResult:
         """Run the command that the last line of an earlier command's output suggests."""
         last = (answer.err if answer.code else answer.out).splitlines()[-1]
-        return self.run(who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), ends=ends)
+        return self.run(
+            who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), exit_code=exit_code
+        )
 
     def force(
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
@@ -126,10 +128,10 @@ class CliOrg:
         """Append a request to the log without the coordinator's checks, as a malicious coordinator could."""
         return self.org.force_request(by, action, version, **changes)
 
-    def cases(self, version: str = "1.0") -> list[CeremonyState]:
+    def ceremony_states(self, version: str = "1.0") -> list[CeremonyState]:
         """Return the state of every request for this version of widget."""
         return ceremonies_of(self.org.store, "widget", version)
 
     def signers(self, version: str = "1.0") -> list[str]:
         """Return the names of the signers who approved or rejected the latest request for this version."""
-        return [decision.decision.signer for decision in self.cases(version)[-1].ceremony.decisions]
+        return [decision.decision.signer for decision in self.ceremony_states(version)[-1].ceremony.decisions]

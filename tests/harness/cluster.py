@@ -165,7 +165,7 @@ def running_cluster() -> Iterator[Cluster]:
     """Yield a primary that replicates asynchronously."""
     programs = find_postgresql_programs()
     if programs is None or "QUORUMSEAL_TEST_POSTGRESQL" not in os.environ:
-        pytest.skip("failovers, for want of scripts/with-postgresql")
+        pytest.skip("failovers, for lack of scripts/with-postgresql")
     with server_directory() as directory:
         cluster = Cluster(directory, programs)
         try:
@@ -178,7 +178,7 @@ def running_cluster() -> Iterator[Cluster]:
 @contextmanager
 def running_pooler(server_port: int, mode: str = "transaction") -> Iterator[int]:
     """Yield the port of a PgBouncer that rotates among its sessions (round robin)."""
-    program = shutil.which("pgbouncer") or pytest.skip("connection pooling, for want of pgbouncer")
+    program = shutil.which("pgbouncer") or pytest.skip("connection pooling, for lack of pgbouncer")
     port = free_port()
     with server_directory() as directory:
         (directory / "users").write_text('"quorumseal" ""\n')

@@ -19,7 +19,7 @@ from quorumseal.kernel.statements import Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.transport import LogPage
-from tests.harness.in_memory_org import InMemoryOrg, founding
+from tests.harness.in_memory_org import InMemoryOrg, first_proposal
 from tests.harness.keys import secret
 
 _Found = TypeVar("_Found")
@@ -51,7 +51,7 @@ class DatabaseOrg(InMemoryOrg):
         self._writers: list[Writer] = []
         self.writer = self.start()
         if error := self.writer.run(
-            lambda batch: batch.state_machine.adopt_policy(founding(**changes))
+            lambda batch: batch.state_machine.adopt_policy(first_proposal(**changes))
         ).exception():
             self.stop()
             raise error
@@ -103,7 +103,7 @@ class DatabaseOrg(InMemoryOrg):
         super().wait(time)
         self.writer.run(lambda _: None).result()
 
-    def look(self, witnesses: str = "alice") -> None:
+    def cosign_checkpoint(self, witnesses: str = "alice") -> None:
         for witness in witnesses.split():
             self.writer.cosign(self.cosignature(witness)).result()
             super().look(witness)

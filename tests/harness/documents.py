@@ -110,7 +110,7 @@ class PolicyFixture(Frozen):
     signed: SignedPolicy
 
     @classmethod
-    def found(cls, root: Root, policy: Policy, by: str) -> "PolicyFixture":
+    def create_first(cls, root: Root, policy: Policy, by: str) -> "PolicyFixture":
         """Return an organization's first root and policy, both signed by the keys in ``by``."""
         return cls._of(with_digest(root), (sign(root, by),), policy, by)
 

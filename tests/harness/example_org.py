@@ -31,14 +31,14 @@ from tests.harness.unchecked_log import HonestWitness, UncheckedLog
 EVERY_ROLE: Final = "engineering security release managers"
 FOUR: Final = (need("engineering", 2), need("security", 1, "scan"), need("release"))
 TWO: Final = (need("engineering"), need("security"))
-FOUNDERS: Final = "alice bob carol dan"
+INITIAL_SIGNERS: Final = "alice bob carol dan"
 """Four members whose signatures are enough to approve a release or to sign a policy."""
 ROOT: Final = Root(
     organisation="acme",
     quorum=(need("root", 4),),
     signers=tuple(signer(name, "root") for name in ("alice", "bob", "carol", "dan", "erin", "frank")),
 )
-FIRST: Final = PolicyFixture.found(
+FIRST: Final = PolicyFixture.create_first(
     ROOT,
     Policy(
         root=FIRST_HEAD,
@@ -65,7 +65,7 @@ FIRST: Final = PolicyFixture.found(
         revoked_keys=(),
         release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),),
     ),
-    FOUNDERS,
+    INITIAL_SIGNERS,
 )
 
 
@@ -78,7 +78,7 @@ class ExampleOrg:
         self.witnesses = [HonestWitness(laptop, first.root.digest) for laptop in laptops]
         self._reader = HonestWitness("coordinator", first.root.digest)
 
-    def ask(self, by: str = "rita", action: str = "release", **changes: Any) -> Request:
+    def submit_request(self, by: str = "rita", action: str = "release", **changes: Any) -> Request:
         """Advance the clock by a minute, append a signed request to the log, and return the request."""
         self.now += MINUTE
         asked = request(by, self.log.governance.policy, self.now, action, **changes)
@@ -98,27 +98,27 @@ class ExampleOrg:
     def commit(self, asked: Request) -> bytes:
         """Append the request's commit entry, have the witnesses check the log, and return the bundle."""
         self.log.commit(asked, self.now)
-        self.look()
+        self.run_witnesses()
         return self.log.bundle(asked)
 
     def release(
-        self, labels: str = FOUNDERS, by: str = "rita", action: str = "release", **changes: Any
+        self, labels: str = INITIAL_SIGNERS, by: str = "rita", action: str = "release", **changes: Any
     ) -> bytes:
         """Request, approve, and commit an action, and return its bundle."""
-        return self.commit(self.approve(self.ask(by, action, **changes), labels))
+        return self.commit(self.approve(self.submit_request(by, action, **changes), labels))
 
-    def change(self, by: str = FOUNDERS, **changes: Any) -> None:
+    def change(self, by: str = INITIAL_SIGNERS, **changes: Any) -> None:
         """Adopt the next policy, whose ``seen`` field covers all outcomes so far unless it is overridden."""
         self.log.adopt(self.log.governance.next(by, **{"seen": self.head(), **changes}), self.now)
-        self.look()
+        self.run_witnesses()
 
-    def look(self) -> list[bool]:
+    def run_witnesses(self) -> list[bool]:
         """Have each witness check and cosign the log. Return whether each witness accepted the log."""
-        return [witness.look(self.log, self.now) for witness in self.witnesses]
+        return [witness.check_and_cosign(self.log, self.now) for witness in self.witnesses]
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the outcomes that an honest witness derives from the log."""
-        assert self._reader.look(self.log.fork(), self.now), self._reader.error
+        assert self._reader.check_and_cosign(self.log.fork(), self.now), self._reader.error
         assert self._reader.ledger is not None
         return self._reader.ledger.outcomes
 
@@ -130,5 +130,5 @@ class ExampleOrg:
         """Append a status entry, and return an accurate status file for the current time."""
         outcomes = self.outcomes()
         entry = self.log.state(outcomes, self.now)
-        self.look()
+        self.run_witnesses()
         return self.log.status_file(entry, outcomes, self.now)

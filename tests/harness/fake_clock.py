@@ -20,12 +20,12 @@ def set_clock(team: ProcessOrg, off: timedelta) -> None:
 
     The monotonic clock is not affected. Running processes notice a later call within a second.
     """
-    directory = team.machine("clock")
+    directory = team.computer("clock")
     (directory / "next").write_text(f"{int(off.total_seconds()):+}\n")
     (directory / "next").replace(directory / "off")
     if "LD_PRELOAD" in team.environment:
         return
-    faketime = shutil.which("faketime") or pytest.skip("another clock, for want of faketime")
+    faketime = shutil.which("faketime") or pytest.skip("another clock, for lack of faketime")
     library = subprocess.check_output([faketime, "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
     (directory / "sitecustomize.py").write_text(_SLEEP)
     team.environment |= {
@@ -43,7 +43,7 @@ def skip_time(team: ProcessOrg, span: timedelta) -> None:
     The PostgreSQL server keeps the real time, so a test that uses it must skip less than five minutes in
     total.
     """
-    file = team.machine("clock") / "off"
+    file = team.computer("clock") / "off"
     team.stop()
     set_clock(team, timedelta(seconds=int(file.read_text()) if file.exists() else 0) + span)
     team.serve()

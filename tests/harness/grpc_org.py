@@ -38,11 +38,11 @@ from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.errors import ERROR_TRAILER
 from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint
-from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.protobuf_conversion import SERVICE
 from quorumseal.wire.transport import Transport
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.documents import DAY, approval, request, sign, subject
-from tests.harness.in_memory_org import ROLES, founding, proposal_of
+from tests.harness.in_memory_org import ROLES, first_proposal, proposal_of
 from tests.harness.keys import owner, secret
 
 TLS = make_self_signed([SERVER_NAME])
@@ -75,7 +75,7 @@ class GrpcOrg(ExitStack):
         self.callback(self.writer.close)
         if founded:
             self.writer.clock.record_agreement()
-            self.writer.run(lambda batch: batch.state_machine.adopt_policy(founding(at=now()))).result()
+            self.writer.run(lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now()))).result()
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.api = ApiServer(
@@ -135,7 +135,7 @@ class GrpcOrg(ExitStack):
             by, self.state.policy, now(), version=version, notes=said.to_json(), artifacts=artifacts
         )
 
-    def ask(self, version: str = "1.0") -> Request:
+    def submit_request(self, version: str = "1.0") -> Request:
         """Submit a release request as rita, and return the request."""
         asked = self.draft(version)
         self.link("rita").submit(sign(asked, "rita"), ())
@@ -175,7 +175,7 @@ def token_of(name: str, *, organisation: str = "acme", at: datetime | None = Non
     return ((AUTH_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
 
 
-def ask_raw(
+def call_raw_rpc(
     served: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
 ) -> bytes:
     """Send arbitrary bytes to an RPC method, as dan unless a token is given, and return the raw response.

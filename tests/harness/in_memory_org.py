@@ -53,14 +53,14 @@ from tests.harness.documents import (
 )
 from tests.harness.keys import key, owner, secret
 
-FOUNDERS: Final = "alice bob carol"
+INITIAL_SIGNERS: Final = "alice bob carol"
 ROLES: Final = "engineering security"
-ASKERS: Final = f"{ROLES} managers"
+REQUESTER_ROLES: Final = f"{ROLES} managers"
 QUORUM: Final = (need("engineering"), need("security"))
 ROOT: Final = Root(
     organisation="acme",
     quorum=(need("root", 2),),
-    signers=tuple(signer(name, "root") for name in FOUNDERS.split()),
+    signers=tuple(signer(name, "root") for name in INITIAL_SIGNERS.split()),
 )
 SETTINGS: Final = PolicySettings(
     agents=tuple(
@@ -71,7 +71,11 @@ SETTINGS: Final = PolicySettings(
 
 
 def witnessed_log(
-    witnesses: str = FOUNDERS, threshold: int = 1, *, origin: str = "log.acme.example/1", by: str = "log"
+    witnesses: str = INITIAL_SIGNERS,
+    threshold: int = 1,
+    *,
+    origin: str = "log.acme.example/1",
+    by: str = "log",
 ) -> LogConfig:
     """Return a log configuration with these witnesses, whose log key has the label ``by``."""
     listed = tuple(
@@ -94,10 +98,10 @@ POLICY: Final = Policy(
         signer("ci", "managers", machine=True),
     ),
     rules=(
-        rule("release", QUORUM, ASKERS, veto=names("security")),
-        rule("revoke", QUORUM, ASKERS, requester_counts=True),
-        rule("break-glass", QUORUM, ASKERS, veto=names(ROLES)),
-        rule("hold", QUORUM, ASKERS),
+        rule("release", QUORUM, REQUESTER_ROLES, veto=names("security")),
+        rule("revoke", QUORUM, REQUESTER_ROLES, requester_counts=True),
+        rule("break-glass", QUORUM, REQUESTER_ROLES, veto=names(ROLES)),
+        rule("hold", QUORUM, REQUESTER_ROLES),
     ),
     log=witnessed_log(),
     revoked_keys=(),
@@ -117,7 +121,9 @@ def proposal_of(policy: Policy, root: Root | None, by: str, state: LogState | No
     return proposal
 
 
-def founding(root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any) -> Proposal:
+def first_proposal(
+    root: Root = ROOT, by: str = INITIAL_SIGNERS, *, at: datetime = START, **changes: Any
+) -> Proposal:
     """Return the signed proposal for an organization's first root and policy."""
     return proposal_of(replace(POLICY, **{"expires": at + 365 * DAY, **changes}), root, by, None)
 
@@ -130,11 +136,11 @@ class InMemoryOrg:
     """
 
     def __init__(
-        self, root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any
+        self, root: Root = ROOT, by: str = INITIAL_SIGNERS, *, at: datetime = START, **changes: Any
     ) -> None:
         self.now, self.store, self.log_key = at, MemoryStore(), "log"
         state_machine = CoordinatorStateMachine(None, self.store, at=at)
-        state_machine.adopt_policy(founding(root, by, at=at, **changes))
+        state_machine.adopt_policy(first_proposal(root, by, at=at, **changes))
         assert state_machine.state is not None
         self.state: LogState = state_machine.state
         self.trust = TrustFile(
@@ -176,7 +182,9 @@ class InMemoryOrg:
         }
         return request(by, self.state.policy, self.now, action, version=version, **usual | changes)
 
-    def ask(self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any) -> Request:
+    def submit_request(
+        self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    ) -> Request:
         """Advance the clock by a minute, submit a signed request, and return the request."""
         self.now += MINUTE
         asked = self.draft(by, action, version, **changes)
@@ -194,7 +202,9 @@ class InMemoryOrg:
     def resume(self, interrupted: Request, by: str | None = None, **changes: Any) -> Request:
         """Repeat an interrupted request under the current policy."""
         self.now += MINUTE
-        draft = draft_resumed_request(self.case(interrupted), self.state.policy.digest, at=self.now)
+        draft = draft_resumed_request(
+            self.ceremony_state_of(interrupted), self.state.policy.digest, at=self.now
+        )
         request = with_digest(replace(draft, **changes))
         self.submit(sign(request, by or request.signer))
         return request
@@ -212,10 +222,10 @@ class InMemoryOrg:
         **changes: Any,
     ) -> Request:
         """Request and approve an action, wait for any veto window to end, and have a witness cosign."""
-        asked = self.approve(self.ask("rita", action, version, **changes), by)
+        asked = self.approve(self.submit_request("rita", action, version, **changes), by)
         if asked.digest in self.state.open_ceremonies:
             self.wait(self.settings.veto_window)
-        self.look(witness)
+        self.cosign_checkpoint(witness)
         return asked
 
     def declare(self, kind: type[Statement], by: str, **fields: Any) -> Statement:
@@ -242,7 +252,7 @@ class InMemoryOrg:
         )
         return self.checkpoint() + line.encode()
 
-    def look(self, witnesses: str = "alice") -> None:
+    def cosign_checkpoint(self, witnesses: str = "alice") -> None:
         """Have each of these witnesses cosign the current checkpoint and submit the cosignature."""
         for witness in witnesses.split():
             with self.step() as state_machine:
@@ -298,7 +308,7 @@ class InMemoryOrg:
         self.state = append_entry(self.state, entry, self.store, at=self.now)
         return entry
 
-    def case(self, asked: Request) -> CeremonyState:
+    def ceremony_state_of(self, asked: Request) -> CeremonyState:
         """Return the current state of the request."""
         return load_ceremony(self.store, asked.digest)
 
@@ -311,7 +321,7 @@ class InMemoryOrg:
         return prove_inclusion(index, size, lambda level, number: hashes[level, number])
 
     def bundle(self, asked: Request) -> bytes:
-        return write_file(make_bundle(self.case(asked), self.store, self.prove))
+        return write_file(make_bundle(self.ceremony_state_of(asked), self.store, self.prove))
 
     def status_file(self) -> bytes:
         made = make_status(self.state, self.store, self.prove, at=self.now)

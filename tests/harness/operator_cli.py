@@ -23,16 +23,16 @@ THREE: Final = "--product widget --signer alice=engineering --signer bob=securit
 DIRECTORY: Final = Path("quorumseal-coordinator")
 
 
-def type_in(line: str, *, ends: int | None = 0) -> CommandResult:
-    """Run ``quorumseal LINE`` in the current directory. The exit code must be ``ends``, unless None."""
+def run_operator_command(line: str, *, exit_code: int | None = 0) -> CommandResult:
+    """Run ``quorumseal LINE`` in the current directory. The exit code must be ``exit_code``, unless None."""
     answer = run(Path(), *shlex.split(line))
-    assert ends in (None, answer.exit), answer.text
+    assert exit_code in (None, answer.exit), answer.text
     return answer
 
 
 def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings:
     """Run ``coordinator init`` with three signers, and return the new coordinator's settings."""
-    type_in(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
+    run_operator_command(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
     return settings()
 
 
@@ -65,18 +65,18 @@ def copy_log(org: InMemoryOrg, name: str) -> str:
     return name
 
 
-def set_up_founded(options: str = "") -> InMemoryOrg:
+def set_up_with_log(options: str = "") -> InMemoryOrg:
     """Create a data directory with an organization's log and log key, and return the organization."""
     set_up(options)
     org = org_of_yesterday()
     (DIRECTORY / "log.key").unlink()
     write_key(DIRECTORY / "log.key", "log")
-    type_in(f"coordinator restore {copy_log(org, 'first.transfer')}")
-    vouch_for(settings().database)
+    run_operator_command(f"coordinator restore {copy_log(org, 'first.transfer')}")
+    mark_database_as_unmoved(settings().database)
     return org
 
 
-def vouch_for(database: Path | str) -> None:
+def mark_database_as_unmoved(database: Path | str) -> None:
     """Record the database's current location, so that a copied database does not wait for its witnesses.
 
     This works with every version of the database schema.

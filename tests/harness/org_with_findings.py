@@ -32,11 +32,11 @@ class OrgWithFindings(InMemoryOrg):
         self.attachments[made.digest] = made
         return made.digest
 
-    def because(self, why: str, **more: Any) -> dict[str, Any]:
+    def request_notes(self, why: str, **more: Any) -> dict[str, Any]:
         """Return the ``notes`` field for a request that gives this reason."""
         return dict(RequestNotes(deadline=self.now + 3 * DAY, reason=self.attach(why), **more).to_json())
 
-    def found(self, *findings: Finding, why: str | None = None) -> dict[str, Any]:
+    def decision_notes(self, *findings: Finding, why: str | None = None) -> dict[str, Any]:
         """Return the ``notes`` field for a decision with these findings and an optional reason."""
         reason = None if why is None else self.attach(why)
         return dict(DecisionNotes(findings=self.attach(write_findings(findings)), reason=reason).to_json())
@@ -44,7 +44,7 @@ class OrgWithFindings(InMemoryOrg):
     def approve(
         self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
     ) -> Request:
-        return super().approve(asked, by, roles, checks, **{"notes": self.found(), **changes})
+        return super().approve(asked, by, roles, checks, **{"notes": self.decision_notes(), **changes})
 
     def record(self, version: str = "1.0") -> ReleaseRecord:
         """Return the release record for this version of widget."""

@@ -67,14 +67,14 @@ class ProcessOrg:
         self._started: list[subprocess.Popen[str]] = []
         self._coordinators: dict[str, subprocess.Popen[str]] = {}
 
-    def machine(self, name: str) -> Path:
+    def computer(self, name: str) -> Path:
         """Return the computer's directory, which is both its ``HOME`` and its working directory."""
         (self.directory / name).mkdir(exist_ok=True)
         return self.directory / name
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
         """Start ``quorumseal LINE`` on a computer, and return without waiting for the command to finish."""
-        directory = self.machine(machine)
+        directory = self.computer(machine)
         own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
@@ -88,21 +88,21 @@ class ProcessOrg:
         self._started.append(process)
         return process
 
-    def finish(self, process: subprocess.Popen[str], *, ends: int | None = 0) -> CommandResult:
-        """Wait for a command, which must print no traceback and exit with ``ends``, unless that is None."""
+    def finish(self, process: subprocess.Popen[str], *, exit_code: int | None = 0) -> CommandResult:
+        """Wait for a command, which must print no traceback and exit with ``exit_code``, unless that is None."""
         out, err = process.communicate(timeout=MAX_COMMAND_SECONDS)
         answer = CommandResult(process.returncode, out or "", err or "")
         assert "Traceback" not in answer.err, answer.err
-        assert ends in (None, answer.exit), f"{process.args!r} ended with {answer.exit}:\n{out}{err}"
+        assert exit_code in (None, answer.exit), f"{process.args!r} ended with {answer.exit}:\n{out}{err}"
         return answer
 
-    def run(self, machine: str, line: str, *, ends: int | None = 0) -> CommandResult:
-        """Run ``quorumseal LINE``, and assert that its exit code is ``ends``, unless ``ends`` is None."""
-        return self.finish(self.spawn(machine, line), ends=ends)
+    def run(self, machine: str, line: str, *, exit_code: int | None = 0) -> CommandResult:
+        """Run ``quorumseal LINE``, and assert that its exit code is ``exit_code``, unless ``ends`` is None."""
+        return self.finish(self.spawn(machine, line), exit_code=exit_code)
 
     def serve(self, machine: str = OPERATOR) -> subprocess.Popen[str]:
         """Start a coordinator, and wait until it is either serving or running as a standby."""
-        log = self.machine(machine) / "coordinator.log"
+        log = self.computer(machine) / "coordinator.log"
         with log.open("a") as written:
             process = self._coordinators[machine] = self.spawn(machine, "coordinator run", stderr=written)
         assert process.stdout is not None
@@ -115,7 +115,9 @@ class ProcessOrg:
         process.terminate()
         self.finish(process)
 
-    def found(self, roles: Mapping[str, str] = THREE, *, options: str = "", policy: str = "") -> "ProcessOrg":
+    def create_organization(
+        self, roles: Mapping[str, str] = THREE, *, options: str = "", policy: str = ""
+    ) -> "ProcessOrg":
         """Create the organization acme, start its coordinator, and have all initial signers join.
 
         By default, the organization releases the product widget, and ``roles`` gives each signer's role.
@@ -124,7 +126,7 @@ class ProcessOrg:
         """
         plan = "--product widget " + " ".join(f"--signer {name}={role}" for name, role in roles.items())
         if policy:
-            (self.machine(OPERATOR) / "policy.toml").write_text(policy)
+            (self.computer(OPERATOR) / "policy.toml").write_text(policy)
             plan = "--policy policy.toml"
         place = f"--address {self.address} --listen {self.address}"
         invited = self.run(OPERATOR, f"coordinator init acme {plan} {place} {options} --json").json
@@ -135,25 +137,27 @@ class ProcessOrg:
         ]
         for process in joining:
             self.finish(process)
-        self.give("consumer", self.machine(next(iter(invited["invitations"]))) / ".quorumseal" / "trust.json")
+        self.copy_to(
+            "consumer", self.computer(next(iter(invited["invitations"]))) / ".quorumseal" / "trust.json"
+        )
         return self
 
     def allow_registry(self, host: str, *machines: str) -> None:
         """Allow the agents on these computers to contact a container registry."""
         for machine in machines:
-            settings = self.machine(machine) / ".quorumseal/agent.toml"
+            settings = self.computer(machine) / ".quorumseal/agent.toml"
             settings.write_text(f'fetch = ["oci://{host}"]\n{settings.read_text()}')
 
-    def give(self, machine: str, file: Path) -> Path:
+    def copy_to(self, machine: str, file: Path) -> Path:
         """Copy a file to a computer, and return the path of the copy."""
-        copy = self.machine(machine) / file.name
+        copy = self.computer(machine) / file.name
         copy.write_bytes(file.read_bytes())
         return copy
 
     def carry_log(self, by: str, to: str) -> str:
         """Export the log on the computer ``by``, copy it to the computer ``to``, and return the file name."""
         self.run(by, f"fetch --log {by}.transfer")
-        return self.give(to, self.machine(by) / f"{by}.transfer").name
+        return self.copy_to(to, self.computer(by) / f"{by}.transfer").name
 
     def build(self, version: str, content: str = "") -> str:
         """Write the same widget artifact to every computer, and return the artifact's file name."""
@@ -176,19 +180,19 @@ class ProcessOrg:
 
     def record(self, version: str, machine: str = "alice") -> Any:
         """Return the release record that ``show --json`` prints for this version."""
-        return self.run(machine, f"show widget@{version} --json", ends=None).json["record"]
+        return self.run(machine, f"show widget@{version} --json", exit_code=None).json["record"]
 
     def state(self, version: str, machine: str = "alice") -> str:
         return str(self.record(version, machine)["verdict"]["state"])
 
     def publish(self, what: str, by: str = "alice") -> None:
         """Fetch ``what``, such as ``widget@1.0`` or ``--status``, into the consumer's directory."""
-        self.run(by, f"fetch {what} --to {self.machine('consumer')}")
+        self.run(by, f"fetch {what} --to {self.computer('consumer')}")
 
     def verify(self, version: str, options: str = "") -> CommandResult:
         """Verify a version on the consumer's computer, and return the result even if verification fails."""
         line = f"verify widget-{version}.tar.gz --trust trust.json --version {version} {options}"
-        return self.run("consumer", line, ends=None)
+        return self.run("consumer", line, exit_code=None)
 
     def close(self) -> None:
         for process in self._started:
@@ -204,7 +208,7 @@ class ProcessOrg:
 
 
 @contextmanager
-def gather(directory: Path) -> Iterator[ProcessOrg]:
+def open_process_org(directory: Path) -> Iterator[ProcessOrg]:
     """Yield a ``ProcessOrg`` that has no organization yet, and stop all of its processes afterward."""
     team = ProcessOrg(directory)
     try:

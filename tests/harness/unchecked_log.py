@@ -144,7 +144,7 @@ class HonestWitness:
         self.error: str | None = None
         """The code of the error that made the witness reject the log in its latest check, if any."""
 
-    def look(self, log: UncheckedLog, at: datetime) -> bool:
+    def check_and_cosign(self, log: UncheckedLog, at: datetime) -> bool:
         """Check the new entries, cosign the checkpoint if they are valid, and return whether they were."""
         try:
             self.ledger, self.error = self._read(log, at), None

@@ -66,7 +66,7 @@ class VaultServer:
 
 @contextmanager
 def running_vault(directory: Path) -> Iterator[VaultServer]:
-    program = shutil.which("vault") or pytest.skip("keys in a service, for want of vault")
+    program = shutil.which("vault") or pytest.skip("keys in a service, for lack of vault")
     log, address = directory / "vault.log", free_address()
     options = ["-dev-no-store-token", f"-dev-root-token-id={TOKEN}", f"-dev-listen-address={address}"]
     with (

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal_addons.images.lookup_worker import describe_all
-from tests.harness.agents import open_laptops
+from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
 from tests.harness.grpc_org import GrpcOrg
 from tests.images.fake_registry import FakeRegistry, small_registry
@@ -26,7 +26,7 @@ def people(
 ) -> Iterator[CliOrg]:
     """Yield signers whose agents read registries in this process instead of in a child process."""
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
-    with open_laptops(tmp_path) as laptops:
+    with open_agent_factory(tmp_path) as laptops:
         yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.addon_api.images import ImageQuery, describe
 from quorumseal.frozen import replace
-from quorumseal.rules.images import digest_text
+from quorumseal.rules.artifact_kinds import digest_text
 from quorumseal_addons.images.image import hash_of
 from quorumseal_addons.images.lookup_worker import describe_all
 from tests.harness.cli_org import CliOrg
@@ -28,13 +28,13 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     made, address = small_image(), f"{registry.host}/widget:1.0"
     made.place(registry, "1.0")
     assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
-    names = [subject.name for subject in people.cases()[0].request.artifacts]
+    names = [subject.name for subject in people.ceremony_states()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "approve widget@1.0 --yes").text
     for part in ("a release of 1 image", address, "widget, linux/arm64", "User: 1000"):
         assert part in shown
     people.run("carol", "approve widget@1.0 --yes")
-    people.org.look()
+    people.org.cosign_checkpoint()
     fetched = people.run("rita", "fetch widget@1.0")
     assert f"--image {registry.host}/widget@{made.digest}" in fetched.out
     assert "is widget 1.0" in people.paste("rita", fetched).text
@@ -65,7 +65,7 @@ def test_no_option_approves_another_image_than_the_registry_has(
         "1.5": tuple(replace(subject, uri=f"{registry.host}/widget:good") for subject in good.artifacts),
     }
     for version, artifacts in forged.items():
-        people.org.ask(version=version, artifacts=artifacts)
+        people.org.submit_request(version=version, artifacts=artifacts)
         line = f"approve widget@{version} --yes --accept-warnings other-bytes,files-missing --reason Because."
         assert people.refused("alice", line).code == "artifact.other"
     assert "cannot be approved" in people.run("alice", "review widget@1.3").text
@@ -87,9 +87,10 @@ def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, regi
     small_image().place(registry, "1.0")
     start, image = "request widget@1.0 --yes --image", f"{registry.host}/widget"
     assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
-    assert people.refused("rita", f"{start} Widget", ends=2).code == "image.reference"
+    assert people.refused("rita", f"{start} Widget", exit_code=2).code == "image.reference"
     assert (
-        people.refused("rita", f"{start} {image}:1.0 --image {image}:1.0", ends=2).code == "usage.arguments"
+        people.refused("rita", f"{start} {image}:1.0 --image {image}:1.0", exit_code=2).code
+        == "usage.arguments"
     )
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.checks import CheckOutcome, CheckResult, count_tests, evaluate_check
-from quorumseal_addons.inspect.evidence.report import (
+from quorumseal_addons.inspect.evidence.report_model import (
     OTHER_DIGEST,
     EvidenceFile,
     EvidenceKind,

@@ -218,7 +218,7 @@ def test_an_honest_image_causes_no_warning(compare: Compare, kind: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("skopeo"), reason="images that skopeo writes, for want of skopeo")
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="images that skopeo writes, for lack of skopeo")
 @pytest.mark.parametrize(
     "destination",
     [

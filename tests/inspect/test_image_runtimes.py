@@ -35,7 +35,7 @@ SEEDS = range(300) if DEEP else [0, 10, *range(len(ATTACKS), len(ATTACKS) + 8)]
 @pytest.fixture(scope="module")
 def runtimes() -> Iterator[Runtimes]:
     if not can_run_runtimes():
-        pytest.skip("images in real runtimes, for want of containerd, skopeo and the right to mount")
+        pytest.skip("images in real runtimes, for lack of containerd, skopeo and the right to mount")
     with running_containerd() as containerd:
         yield {
             "containerd native": partial(containerd.import_image, snapshotter="native"),

@@ -138,7 +138,7 @@ def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
 @pytest.mark.inspected
 def test_a_machine_approves_matching_files_even_if_the_inspector_warns_about_them(tmp_path: Path) -> None:
     artifacts = (subject(ARTIFACT, SCRIPTED),)
-    assert approves(tmp_path, lambda org: org.ask("bob", artifacts=artifacts), builds=(SCRIPTED,))
+    assert approves(tmp_path, lambda org: org.submit_request("bob", artifacts=artifacts), builds=(SCRIPTED,))
 
 
 @pytest.mark.slow

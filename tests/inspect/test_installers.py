@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 def needs(program: str) -> pytest.MarkDecorator:
     return pytest.mark.skipif(
-        shutil.which(program) is None, reason=f"a real installer, for want of {program}"
+        shutil.which(program) is None, reason=f"a real installer, for lack of {program}"
     )
 
 

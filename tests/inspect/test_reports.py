@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal_addons.inspect.evidence.files import read_file
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
-from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import OTHER_DIGEST, EvidenceKind, EvidenceReport
 
 TESTS, SCAN, BUILD, PACKAGES = (
     EvidenceKind.TESTS,

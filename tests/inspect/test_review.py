@@ -9,7 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.rules.notes import RequestNotes
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import DAY, names, need, rule, subject
-from tests.harness.in_memory_org import ASKERS
+from tests.harness.in_memory_org import REQUESTER_ROLES
 from tests.harness.web import page, serving
 from tests.inspect.releases import junit, package
 
@@ -39,7 +39,7 @@ def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
 
 def ask_for_next(people: CliOrg) -> None:
     people.build(NEW, "widget-1.1.tgz")
-    people.org.ask(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
 
 
 def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
@@ -85,7 +85,12 @@ def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people
 
 @pytest.mark.policy(
     rules=(
-        rule("release", (need("engineering", 1, "tests"), need("security")), ASKERS, waivable=names("tests")),
+        rule(
+            "release",
+            (need("engineering", 1, "tests"), need("security")),
+            REQUESTER_ROLES,
+            waivable=names("tests"),
+        ),
     )
 )
 def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: CliOrg) -> None:
@@ -141,7 +146,7 @@ def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> 
 
 def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: CliOrg) -> None:
     ask_for_next(people)
-    shown = people.refused("bob", "approve widget@1.1", "d", "", ends=3).text
+    shown = people.refused("bob", "approve widget@1.1", "d", "", exit_code=3).text
     assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)
     assert people.signers("1.1") == []
     people.run("bob", "approve widget@1.1", "d", "yes", "Our own helper.")

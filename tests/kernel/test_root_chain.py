@@ -11,7 +11,7 @@ from tests.harness.documents import PolicyFixture, need, revoked_keys, sign, sig
 from tests.harness.example_org import FIRST, ROOT
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 
-ANN: Final = PolicyFixture.found(
+ANN: Final = PolicyFixture.create_first(
     replace(ROOT, quorum=(need("root"),), signers=(signer("ann", "root"),)), FIRST.policy, "ann"
 )
 BEN: Final = ANN.next("ben", root=replace(ANN.root, signers=(signer("ben", "root"),)), root_by="ann")
@@ -98,7 +98,7 @@ def test_a_policy_belongs_to_the_last_root(case: str, signed: SignedPolicy, expe
     ],
 )
 def test_distinct_persons_govern_with_their_own_keys(case: str, by: str, seated: dict[str, str]) -> None:
-    first = PolicyFixture.found(MIXED, FIRST.policy, by)
+    first = PolicyFixture.create_first(MIXED, FIRST.policy, by)
     assert seat_root_signers(first.root, first.signed.policy) == seated, case
     assert answer(open_policy, first.signed, first.root.digest) == (OK if len(seated) == 2 else "root.quorum")
 

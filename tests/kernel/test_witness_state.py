@@ -11,7 +11,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation, heads_of
 from quorumseal.kernel.witness_state import WitnessState, append, open_witness_state
 from tests.harness.documents import DAY, START, PolicyFixture, log, revoked_keys
-from tests.harness.example_org import FIRST, FOUNDERS, ROOT
+from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ROOT
 from tests.harness.unchecked_log import UncheckedLog
 from tests.kernel.ceremonies import entries_of, entry_after
 from tests.kernel.results import FOREIGN, OK, SKEW, TICK, answer
@@ -26,7 +26,7 @@ ABORT: Final = entry_after(REQUEST, "abort")
 # A log that inherits a release and a revocation, and then adds a release of its own.
 OLD: Final = Outcome(commit=FOREIGN)
 REVOKED: Final = replace(OLD, revocation=Revocation(product="widget", version="0.9", artifacts=frozenset()))
-HEIR: Final = FIRST.next(FOUNDERS, seen=heads_of([OLD, REVOKED])[-1])
+HEIR: Final = FIRST.next(INITIAL_SIGNERS, seen=heads_of([OLD, REVOKED])[-1])
 HEIRS_RELEASE: Final = entries_of(under=HEIR.policy)
 NEW: Final = Outcome(commit=HEIRS_RELEASE[-1].digest)
 HEADS: Final = heads_of([OLD, REVOKED, NEW])
@@ -60,7 +60,7 @@ def answer_to(witness_state: WitnessState, entry: Entry, at: datetime = EXPIRY) 
     ("case", "entry", "expected"),
     [
         ("a policy", adoption(FIRST), OK),
-        ("that revokes a key", adoption(FIRST.next(FOUNDERS, revoked_keys=revoked_keys("old"))), OK),
+        ("that revokes a key", adoption(FIRST.next(INITIAL_SIGNERS, revoked_keys=revoked_keys("old"))), OK),
         ("with the outcomes that it has seen", adoption(HEIR, OLD, REVOKED), OK),
         ("with fewer", adoption(HEIR, OLD), OUTCOMES),
         ("with more", adoption(HEIR, OLD, REVOKED, NEW), OUTCOMES),
@@ -109,7 +109,12 @@ def test_notes_and_status_entries_name_the_present(case: str, changes: dict[str,
         ("a commit that names no entry before", [], replace(COMMIT, previous=None), CEREMONY),
         ("a decision after the abort", [REQUEST, ABORT], APPROVAL, CEREMONY),
         ("a second commit", RELEASE, COMMIT, CEREMONY),
-        ("a decision after a new policy", [REQUEST, adoption(FIRST.next(FOUNDERS))], APPROVAL, CEREMONY),
+        (
+            "a decision after a new policy",
+            [REQUEST, adoption(FIRST.next(INITIAL_SIGNERS))],
+            APPROVAL,
+            CEREMONY,
+        ),
         ("a commit that skips a decision", RELEASE[:-2], COMMIT, "ceremony.chain"),
         ("an abort that does", [REQUEST, APPROVAL], ABORT, "ceremony.chain"),
         ("a commit without a quorum", [REQUEST], entry_after(REQUEST, "commit"), "quorum.short"),
@@ -166,24 +171,24 @@ def test_ceremonies_run_side_by_side_and_each_commit_adds_one_outcome() -> None:
 def test_a_new_policy_follows_the_last_and_its_outcomes(
     case: str, changes: dict[str, Any], expected: str
 ) -> None:
-    assert answer_to(heirs_ledger(), adoption(HEIR.next(FOUNDERS, **changes))) == expected, case
+    assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS, **changes))) == expected, case
 
 
 def test_a_new_policy_of_the_same_log_inherits_nothing() -> None:
-    assert answer_to(heirs_ledger(), adoption(HEIR.next(FOUNDERS), OLD, REVOKED)) == OUTCOMES
+    assert answer_to(heirs_ledger(), adoption(HEIR.next(INITIAL_SIGNERS), OLD, REVOKED)) == OUTCOMES
 
 
 def test_a_policy_entry_settles_the_outcomes_before_it() -> None:
-    second = HEIR.next(FOUNDERS)
+    second = HEIR.next(INITIAL_SIGNERS)
     witness_state = append(heirs_ledger(), adoption(second), at=START)
     assert (witness_state.policy, witness_state.opened, witness_state.head) == (second.policy, {}, HEADS[3])
-    assert answer_to(witness_state, adoption(second.next(FOUNDERS, seen=HEADS[2]))) == OUTCOMES
-    assert answer_to(witness_state, adoption(second.next(FOUNDERS, seen=HEADS[3]))) == OK
+    assert answer_to(witness_state, adoption(second.next(INITIAL_SIGNERS, seen=HEADS[2]))) == OUTCOMES
+    assert answer_to(witness_state, adoption(second.next(INITIAL_SIGNERS, seen=HEADS[3]))) == OK
 
 
 def test_a_new_root_moves_the_pin() -> None:
-    second = FIRST.next(FOUNDERS, root=ROOT)
-    retired = FIRST.next(FOUNDERS, history=second.policy.lineage)
+    second = FIRST.next(INITIAL_SIGNERS, root=ROOT)
+    retired = FIRST.next(INITIAL_SIGNERS, history=second.policy.lineage)
     assert answer_to(ledger_after([adoption(second)]), adoption(retired)) == "root.not_pinned"
 
 
@@ -210,7 +215,7 @@ def test_a_new_root_moves_the_pin() -> None:
 def test_a_new_log_inherits_all_revocations_and_recent_releases(
     case: str, inherited: list[Outcome], changes: dict[str, Any], expected: str
 ) -> None:
-    governance = HEIR.next(FOUNDERS, **{"log": NEXT_LOG, "seen": heads_of(inherited)[-1], **changes})
+    governance = HEIR.next(INITIAL_SIGNERS, **{"log": NEXT_LOG, "seen": heads_of(inherited)[-1], **changes})
     assert answer_to(heirs_ledger(), adoption(governance, *inherited)) == expected, case
 
 
@@ -219,14 +224,16 @@ def test_a_new_log_may_drop_a_hold_that_has_ended(until: datetime, expected: str
     held = replace(
         OLD, revocation=Revocation(product="widget", version="0.9", artifacts=frozenset(), until=until)
     )
-    holding = FIRST.next(FOUNDERS, seen=heads_of([held])[-1])
-    forgetting = holding.next(FOUNDERS, log=NEXT_LOG, seen=HEADS[0])
+    holding = FIRST.next(INITIAL_SIGNERS, seen=heads_of([held])[-1])
+    forgetting = holding.next(INITIAL_SIGNERS, log=NEXT_LOG, seen=HEADS[0])
     assert answer_to(ledger_after([], adoption(holding, held)), adoption(forgetting)) == expected
 
 
 def test_a_new_log_has_a_new_tree_and_the_inherited_outcomes() -> None:
     head = heads_of([REVOKED, NEW])[-1]
-    written = UncheckedLog(HEIR.next(FOUNDERS, log=NEXT_LOG, seen=head), START, inherited=[REVOKED, NEW])
+    written = UncheckedLog(
+        HEIR.next(INITIAL_SIGNERS, log=NEXT_LOG, seen=head), START, inherited=[REVOKED, NEW]
+    )
     witness_state = append(heirs_ledger(), written.entries[0], at=START)
     assert (witness_state.checkpoint, witness_state.outcomes, witness_state.head) == (
         written.checkpoint,

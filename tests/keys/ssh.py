@@ -18,7 +18,7 @@ _SECURITY_KEY = "lib/openssh/regress/misc/sk-dummy/sk-dummy.so"
 
 def run(*words: str | Path, **environment: str) -> str:
     if shutil.which(words[0]) is None:
-        pytest.skip(f"keys, for want of {words[0]}")
+        pytest.skip(f"keys, for lack of {words[0]}")
     done = subprocess.run(words, env=os.environ | environment, capture_output=True, text=True, check=True)
     return done.stdout
 
@@ -39,14 +39,14 @@ def find_authenticator() -> str:
     """Find the software security key library, which may be installed or unpacked next to a PATH entry."""
     places = (Path(directory).parent / _SECURITY_KEY for directory in os.get_exec_path())
     found = next((place for place in places if place.exists()), None)
-    return str(found.resolve()) if found else pytest.skip("security keys, for want of sk-dummy.so")
+    return str(found.resolve()) if found else pytest.skip("security keys, for lack of sk-dummy.so")
 
 
 @contextmanager
 def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Yield a directory with a short path, because a socket's path is limited to about 100 characters."""
     if shutil.which("ssh-agent") is None:
-        pytest.skip("keys, for want of ssh-agent")
+        pytest.skip("keys, for lack of ssh-agent")
     with tempfile.TemporaryDirectory() as name:
         place = Path(name, "socket")
         monkeypatch.setenv("SSH_AUTH_SOCK", str(place))

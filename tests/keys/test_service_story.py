@@ -18,19 +18,19 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     team: ProcessOrg, vault: VaultServer
 ) -> None:
     team.environment |= vault.environment
-    team.found()
-    (team.machine("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
+    team.create_organization()
+    (team.computer("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
     invitation = team.run(OPERATOR, "coordinator invite ci --json").json["invitation"]
     join = f"join {invitation} --key hv:story-ci/1#ci-1.pem --no-at-login --yes"
     with vault.sealed():
-        assert "is sealed" in team.run("ci", join, ends=3).text
-    fingerprint = re.findall(r"SHA256:\S{43}", team.run("ci", join, ends=None).text)[0]
+        assert "is sealed" in team.run("ci", join, exit_code=3).text
+    fingerprint = re.findall(r"SHA256:\S{43}", team.run("ci", join, exit_code=None).text)[0]
     team.run("alice", f"policy edit --add ci=engineering --machine --key {fingerprint} --yes")
     team.sign_proposal("bob")
 
-    (team.machine("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
-    assert team.run("ci", "key rotate --key hv:story-ci/2#ci-1.pem --yes", ends=3).code == "key.taken"
-    assert team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", ends=3).code == "key.replaced"
+    (team.computer("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
+    assert team.run("ci", "key rotate --key hv:story-ci/2#ci-1.pem --yes", exit_code=3).code == "key.taken"
+    assert team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", exit_code=3).code == "key.replaced"
     team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")
@@ -40,7 +40,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
 
     assert re.search(r"hv:story-ci/2#[^·]+ is available", team.run("ci", "doctor").text)  # a long path wraps
     with vault.sealed():
-        examined = team.run("ci", "doctor", ends=None)
+        examined = team.run("ci", "doctor", exit_code=None)
     assert examined.exit
     assert "hv:story-ci/2 is sealed" in examined.text
     assert not any(
@@ -50,28 +50,28 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
 
 def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, vault: VaultServer) -> None:
     team.environment |= vault.environment
-    team.found(options="--publish-to web")
-    team.give("keeper", team.machine("consumer") / "trust.json")
-    (public := team.machine("keeper") / "release-1.pem").write_text(vault.make_key("story-release"))
+    team.create_organization(options="--publish-to web")
+    team.copy_to("keeper", team.computer("consumer") / "trust.json")
+    (public := team.computer("keeper") / "release-1.pem").write_text(vault.make_key("story-release"))
     create = "release-key create --product widget --trust trust.json --key hv:story-release/1#release-1.pem"
     setup = team.run("keeper", f"{create} --json").json["release_key"]
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write(f"\n{setup['settings']}")
     present = team.run("alice", "policy show --toml").out
-    (team.machine("alice") / "policy.toml").write_text(f"{present}\n{setup['policy']}")
+    (team.computer("alice") / "policy.toml").write_text(f"{present}\n{setup['policy']}")
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
 
-    published = team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
+    published = team.computer(OPERATOR) / "web" / "widget@1.0.signatures"
     with vault.sealed():
         team.release("1.0")
-        eventually(lambda: "is sealed" in team.run(OPERATOR, "doctor", ends=None).text)
+        eventually(lambda: "is sealed" in team.run(OPERATOR, "doctor", exit_code=None).text)
         assert not published.exists()
     eventually(published.exists)
     check = ["openssl", "dgst", "-sha256", "-verify", str(public), "-signature", "SHA256SUMS.sig"]
     subprocess.run([*check, "SHA256SUMS"], cwd=published, check=True)
 
-    keeper = team.machine("keeper")
+    keeper = team.computer("keeper")
     team.run("alice", f"fetch widget@1.0 --to {keeper}")
     (keeper / "sign").write_text('#!/bin/sh\ntouch started\nprintf +signed >>"$1"\n')
     (keeper / "sign").chmod(0o700)
@@ -82,13 +82,13 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, va
     def sign_by(ends: int) -> str:
         line = "release-key sign quorumseal-release-key --script sign --key hv:story-release/1#release-1.pem"
         with (keeper / "given.tar").open() as given, (keeper / "signed.tar").open("w") as signed:
-            return team.finish(team.spawn("keeper", line, stdin=given, stdout=signed), ends=ends).text
+            return team.finish(team.spawn("keeper", line, stdin=given, stdout=signed), exit_code=ends).text
 
     with vault.sealed():
-        assert "is sealed" in sign_by(ends=3)
+        assert "is sealed" in sign_by(exit_code=3)
     assert not (keeper / "started").exists()
-    sign_by(ends=0)
+    sign_by(exit_code=0)
     with tarfile.open(keeper / "signed.tar") as signed:
-        signed.extractall(team.machine("consumer") / "signed", filter="data")
+        signed.extractall(team.computer("consumer") / "signed", filter="data")
     team.run("consumer", "verify signed --platform-signed --trust trust.json")
-    assert TOKEN not in (team.machine(OPERATOR) / "coordinator.log").read_text()
+    assert TOKEN not in (team.computer(OPERATOR) / "coordinator.log").read_text()

@@ -207,11 +207,11 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
             (tmp_path / "secret").write_text(hanging.url)
             server = f'server = "127.0.0.1:{mail.port}"\nsecurity = "plain"'
             settings.write_text(f"[notifications.chat]\n{SLACK}\n[notifications.mail]\n{MAIL}{server}")
-            served.ask()
+            served.submit_request()
             (service,) = start_services(["quorumseal_addons.notifications.service"], host, stop)
             eventually(lambda: hanging.got and mail.mails)
             served.link("bob").put_proposal(served.propose("bob"))
-            served.ask("2.0")
+            served.submit_request("2.0")
             eventually(lambda: len(mail.mails) == 3)
             stop.set()
         service.join()
@@ -226,7 +226,7 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
 def test_a_bundle_is_published_only_once_it_lies_in_every_place(tmp_path: Path) -> None:
     (tmp_path / "blocked").touch()
     with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
-        asked = served.approve(served.ask())
+        asked = served.approve(served.submit_request())
         assert not BundleWriter(served.writer, ()).has_published(asked.digest)
         served.witness()
         for places, expected in ((["web"], True), (["web", "blocked"], False)):

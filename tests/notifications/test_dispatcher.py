@@ -10,9 +10,9 @@ def test_newly_switched_on_it_tells_what_is_open_and_nothing_of_the_past() -> No
     org.release()
     org.release(action="revoke")
     org.release("2.0")
-    org.reject(org.ask(version="3.0"), "dan")
+    org.reject(org.submit_request(version="3.0"), "dan")
     org.change()
-    org.ask(version="4.0")
+    org.submit_request(version="4.0")
     assert org.told(MINUTE) == {"Please review widget 4.0": "alice bob carol dan"}
     org.release("2.0", "revoke")  # it makes the dispatcher look at all releases of the product
     assert org.told() == {"Do not use widget 2.0": EVERYBODY}
@@ -21,7 +21,7 @@ def test_newly_switched_on_it_tells_what_is_open_and_nothing_of_the_past() -> No
 def test_a_full_mailbox_holds_up_no_other_and_a_restart_loses_and_doubles_nothing() -> None:
     org = NotificationHarness()
     org.inbox.full = {"bob"}
-    org.ask()
+    org.submit_request()
     assert org.told() == {"Please review widget 1.0": "alice carol dan"}
     assert org.host.troubles == {"widget@1.0 by inbox": "notifications for widget@1.0 by inbox: it refuses"}
     org.inbox.full = set()
@@ -54,11 +54,11 @@ def test_after_a_week_it_gives_up() -> None:
 
 def test_a_standby_sends_nothing_until_it_takes_over() -> None:
     org = NotificationHarness()
-    org.ask()
+    org.submit_request()
     org.told()
     org.host.is_serving = False
     org.restart()
-    org.ask(version="2.0")
+    org.submit_request(version="2.0")
     assert org.told() == {}
     org.host.is_serving = True
     assert org.told() == {"Please review widget 2.0": "alice bob carol dan"}
@@ -67,8 +67,8 @@ def test_a_standby_sends_nothing_until_it_takes_over() -> None:
 def test_a_break_glass_goes_before_a_backlog() -> None:
     org = NotificationHarness()
     for version in ("1.0", "2.0"):
-        org.ask(version=version)
-    org.ask("alice", "break-glass", "3.0")
+        org.submit_request(version=version)
+    org.submit_request("alice", "break-glass", "3.0")
     org.told()
     assert org.inbox.messages[0].release == "widget@3.0"
 

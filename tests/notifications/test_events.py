@@ -13,7 +13,7 @@ from quorumseal.rules.calendar import BusinessCalendar
 from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal_addons.notifications.notification import reminder_times
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.notifications.harness import EVERYBODY, NotificationHarness
@@ -26,7 +26,7 @@ WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT)
-    org.ask()
+    org.submit_request()
     assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
     assert org.message("carol").command == "quorumseal review widget@1.0"
     assert org.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
@@ -36,7 +36,7 @@ def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
 def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_minute() -> None:
     org = NotificationHarness()
     org.release()
-    org.ask("alice", "revoke")
+    org.submit_request("alice", "revoke")
     subject = "Urgent: review the revocation of widget 1.0"
     assert org.told() == {subject: "bob carol dan"}
     assert org.told(MINUTE) == {subject: "alice"}
@@ -44,13 +44,13 @@ def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_
 
 def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
     org = NotificationHarness(signers=WITH_PHONE)
-    asked = org.ask(notes=org.because("LURE"))
+    asked = org.submit_request(notes=org.request_notes("LURE"))
     assert org.told() == {"Please review widget 1.0": "alice bob carol dan"}
     found = (
         Finding(code=code, mark=Severity.CRITICAL, says="LURE", quotes=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
-    org.approve(asked, "alice", notes=org.found(*found, why="LURE"))
+    org.approve(asked, "alice", notes=org.decision_notes(*found, why="LURE"))
     assert org.told() == {"Please review widget 1.0: 3 warnings": "erin"}
     message = org.message("erin")
     assert message.notification.paragraphs[0].splitlines()[1:] == [
@@ -68,7 +68,7 @@ def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they
 def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
     org = NotificationHarness()
     org.inbox.is_personal = False
-    org.ask()
+    org.submit_request()
     org.told()
     assert org.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
 
@@ -76,7 +76,7 @@ def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
 def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
     all_of_them = "alice audit bob carol dan erin rita"
-    asked = org.ask(action="break-glass", notes=org.because("LURE"))
+    asked = org.submit_request(action="break-glass", notes=org.request_notes("LURE"))
     assert org.told() == {
         "Break-glass: review widget 1.0 now": "alice bob carol dan",
         "Break-glass: widget 1.0 was requested": "audit erin rita",
@@ -90,7 +90,7 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
     assert "LURE" not in repr(org.inbox.messages)
     org.wait(10 * MINUTE)
     assert org.told(MINUTE) == {"Break-glass release is waiting for a witness: widget 1.0": all_of_them}
-    org.look()
+    org.cosign_checkpoint()
     counts = "Break-glass: widget 1.0 expires on 24 Nov 2026, 02:01 UTC, unless it is ratified"
     assert org.told() == {counts: all_of_them}
     assert org.told(2 * DAY) == {}
@@ -106,7 +106,7 @@ def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
 
 def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
     org = NotificationHarness()
-    org.reject(org.ask(action="break-glass"), "dan")
+    org.reject(org.submit_request(action="break-glass"), "dan")
     assert org.told() == {"The break-glass release of widget 1.0 was rejected by dan": EVERYBODY}
     org.declare(Report, "alice", request=org.release("2.0", "break-glass").digest, text=org.attach("x"))
     org.release("2.0")
@@ -116,11 +116,11 @@ def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
 
 def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places() -> None:
     org = NotificationHarness()
-    org.approve(org.ask())
+    org.approve(org.submit_request())
     assert org.told() == {}
     assert org.told(MINUTE) == {"Waiting for a witness: widget 1.0": "alice bob carol rita"}
     org.has_room = False
-    org.look()
+    org.cosign_checkpoint()
     assert org.told(MINUTE) == {}
     org.has_room = True
     assert org.told(MINUTE) == {"Approved: widget 1.0": "rita"}
@@ -130,7 +130,7 @@ def test_published_is_never_said_together_with_do_not_use() -> None:
     org = NotificationHarness()
     org.release()  # its witness came to revoke it
     assert org.told() == {}
-    asked = org.ask(action="revoke")
+    asked = org.submit_request(action="revoke")
     assert org.told() == {"Urgent: review the revocation of widget 1.0": "alice bob carol dan"}
     org.approve(asked)
     assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
@@ -147,7 +147,7 @@ def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
 
 def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None:
     org = NotificationHarness(at=SATURDAY_NIGHT)
-    org.approve(org.ask(), "alice")
+    org.approve(org.submit_request(), "alice")
     org.told()
     assert org.told(2 * DAY + 6 * HOUR) == {}
     assert org.told(HOUR) == {
@@ -160,7 +160,7 @@ def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None
 
 def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
     org = NotificationHarness(at=MONDAY)
-    asked = org.approve(org.ask(), "alice")
+    asked = org.approve(org.submit_request(), "alice")
     org.told()
     org.wait(2 * HOUR)
     org.declare(Reminder, "rita", request=asked.digest)
@@ -222,7 +222,7 @@ def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
 
 def test_a_demo_says_so() -> None:
     org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
-    org.ask()
+    org.submit_request()
     assert [*org.told()] == ["Demo: Please review widget 1.0"]
 
 
@@ -236,8 +236,10 @@ def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not
 
 
 def test_nobody_is_asked_to_decide_for_everyone() -> None:
-    org = NotificationHarness(rules=(rule("release", (need("everyone", 2),), ASKERS),), signers=IN_EVERYONE)
-    org.ask()
+    org = NotificationHarness(
+        rules=(rule("release", (need("everyone", 2),), REQUESTER_ROLES),), signers=IN_EVERYONE
+    )
+    org.submit_request()
     org.told()
     assert (
         org.message("bob")
@@ -258,7 +260,9 @@ def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot
 
 def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
     org = NotificationHarness()
-    requests = [org.approve(org.ask(version=version), "alice") for version in ("1.0", "2.0", "3.0")]
+    requests = [
+        org.approve(org.submit_request(version=version), "alice") for version in ("1.0", "2.0", "3.0")
+    ]
     org.told()
     org.change()
     assert org.told(MINUTE) == {
@@ -278,10 +282,11 @@ def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_req
 
 def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
     org = NotificationHarness(
-        signers=WITH_PHONE, rules=(rule("release", (need("engineering"), need("security", 2)), ASKERS),)
+        signers=WITH_PHONE,
+        rules=(rule("release", (need("engineering"), need("security", 2)), REQUESTER_ROLES),),
     )
-    request = org.approve(org.ask(), "alice erin/phone")
-    org.reject(org.ask(version="2.0"), "bob")
+    request = org.approve(org.submit_request(), "alice erin/phone")
+    org.reject(org.submit_request(version="2.0"), "bob")
     org.told()
     org.change()
     assert org.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
@@ -292,7 +297,7 @@ def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_i
 
 def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:
     org = NotificationHarness(notes=FakeOidcIssuer().settings(machine="ci").to_json())
-    first, _ = (org.ask("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
+    first, _ = (org.submit_request("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
     org.told()
     org.change()
     assert org.told() == {"acme has a new policy": EVERYBODY}

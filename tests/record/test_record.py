@@ -47,7 +47,7 @@ def released(action: str = "release", **changes: Any) -> Callable[[OrgWithFindin
 
 
 def asked(action: str = "release") -> Callable[[OrgWithFindings], object]:
-    return lambda org: org.ask("rita", action)
+    return lambda org: org.submit_request("rita", action)
 
 
 def later(days: int) -> Callable[[OrgWithFindings], object]:
@@ -57,7 +57,7 @@ def later(days: int) -> Callable[[OrgWithFindings], object]:
 REPORT, RATIFY = "report alice carol rita", f"ratify {PEOPLE}"
 STORIES = [
     ("asked", asked(), "waiting", "decide alice bob carol dan"),
-    ("half approved", lambda o: o.approve(o.ask(), "alice"), "waiting", "decide carol dan"),
+    ("half approved", lambda o: o.approve(o.submit_request(), "alice"), "waiting", "decide carol dan"),
     (
         "blocked people are not awaited",
         then(asked(), lambda o: o.block("dan", "alice bob")),
@@ -85,8 +85,8 @@ STORIES = [
         "waiting",
         "decide alice bob carol dan",
     ),
-    ("vetoed", lambda o: o.reject(o.ask(), "carol"), "rejected", ""),
-    ("cancelled", lambda o: o.reject(o.ask(), "rita"), "cancelled", ""),
+    ("vetoed", lambda o: o.reject(o.submit_request(), "carol"), "rejected", ""),
+    ("cancelled", lambda o: o.reject(o.submit_request(), "rita"), "cancelled", ""),
     ("too late", then(asked(), later(4)), "expired", ""),
     (
         "cut short by a policy",
@@ -94,7 +94,7 @@ STORIES = [
         "cancelled",
         "resume rita",
     ),
-    ("veto window", lambda o: o.approve(o.ask("rita", "break-glass")), "waiting", "veto bob dan"),
+    ("veto window", lambda o: o.approve(o.submit_request("rita", "break-glass")), "waiting", "veto bob dan"),
     ("break-glass", released("break-glass"), "published", f"{REPORT}; {RATIFY}"),
     (
         "being ratified",
@@ -131,8 +131,8 @@ def test_a_record_says_how_a_release_stands_and_who_can_do_what(
 
 def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothing() -> None:
     org = OrgWithFindings()
-    org.ask()
-    org.approve(org.ask("rita", "break-glass", "2.0"))
+    org.submit_request()
+    org.approve(org.submit_request("rita", "break-glass", "2.0"))
     org.now += HOUR
     assert org.record("2.0").verdict.state == "waiting"
     org.now += 3 * DAY
@@ -141,10 +141,10 @@ def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothi
 
 def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
     org = OrgWithFindings()
-    org.reject(org.reject(org.ask(), "alice"), "carol")
-    org.reject(org.reject(org.ask(), "alice"), "bob")
-    org.reject(org.ask(), "rita")
-    org.force("abort", {"ending": "rejected"}, org.ask())
+    org.reject(org.reject(org.submit_request(), "alice"), "carol")
+    org.reject(org.reject(org.submit_request(), "alice"), "bob")
+    org.reject(org.submit_request(), "rita")
+    org.force("abort", {"ending": "rejected"}, org.submit_request())
     assert [request.ended_by for request in org.record().requests] == [
         ("carol",),
         ("alice", "bob"),
@@ -156,8 +156,10 @@ def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
 def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
     org = OrgWithFindings()
     evidence = Evidence(name="tests.xml", attachment=org.attach("<tests/>"))
-    request = org.ask("ci", on_behalf_of="rita", notes=org.because("Faster", evidence=(evidence,)))
-    org.approve(request, "alice", notes=org.found(SCRIPT, why="Our helper"))
+    request = org.submit_request(
+        "ci", on_behalf_of="rita", notes=org.request_notes("Faster", evidence=(evidence,))
+    )
+    org.approve(request, "alice", notes=org.decision_notes(SCRIPT, why="Our helper"))
     record = org.record()
     main = record.request(request.digest)
     assert (main.requester, main.by_machine, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
@@ -171,13 +173,13 @@ def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
     assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
     assert (record.verdict.alarms, record.verdict.until) == (1, START + 3 * DAY)
     assert record.awaits("dan")
-    assert evidence.attachment not in digests_to_read([org.case(request)])
+    assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)])
 
 
 def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     org = OrgWithFindings()
     urgent = org.release(action="break-glass")
-    ratification = org.ask()
+    ratification = org.submit_request()
     org.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
     org.declare(Reminder, "rita", request=ratification.digest)
     org.reject(ratification, "bob")
@@ -210,8 +212,8 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
 
 def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None:
     org = OrgWithFindings()
-    request = org.approve(org.ask(), "alice", notes=org.found(BUILT))
-    org.approve(request, "carol", notes=org.found(BUILT, SCRIPT))
+    request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(BUILT))
+    org.approve(request, "carol", notes=org.decision_notes(BUILT, SCRIPT))
     assert [
         (shared.finding.code, shared.finding.mark, shared.signed_by) for shared in org.record().findings
     ] == [
@@ -222,19 +224,21 @@ def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None
 
 def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() -> None:
     org = OrgWithFindings()
-    org.submit(rejection("carol", first := org.ask(), org.now, ""))
-    org.reject(org.approve(first, "alice", notes=org.found(SCRIPT)), "rita")
-    again = org.ask()
+    org.submit(rejection("carol", first := org.submit_request(), org.now, ""))
+    org.reject(org.approve(first, "alice", notes=org.decision_notes(SCRIPT)), "rita")
+    again = org.submit_request()
     assert org.record().verdict.alarms == 1
     org.reject(again, "rita")
-    org.ask(artifacts=(subject(content=b"mended"),))
+    org.submit_request(artifacts=(subject(content=b"mended"),))
     assert org.record().findings == ()
 
 
 def test_a_calmer_second_approval_takes_no_warning_back() -> None:
     org = OrgWithFindings()
-    request = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
-    org.force("statement", approval("alice", request, org.now, ROLES, notes=org.found()).to_json(), request)
+    request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.force(
+        "statement", approval("alice", request, org.now, ROLES, notes=org.decision_notes()).to_json(), request
+    )
     assert org.record().requests[0].seats[0].signed[0].despite == ("script",)
 
 
@@ -244,21 +248,23 @@ def test_one_member_cannot_add_findings_without_end() -> None:
         flood = (
             Finding(code=f"c{attempt}-{number}", mark=Severity.CRITICAL, says="x") for number in range(40)
         )
-        org.reject(org.approve(org.ask(), "alice", notes=org.found(*flood)), "rita")
+        org.reject(org.approve(org.submit_request(), "alice", notes=org.decision_notes(*flood)), "rita")
     assert len(org.record().findings) == 40
 
 
 @pytest.mark.parametrize("fate", ["unnamed", "withheld", "changed", "unreadable"])
 def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
     org = OrgWithFindings()
-    digest = org.attach("{}") if fate == "unreadable" else org.found(SCRIPT)["findings"]
+    digest = org.attach("{}") if fate == "unreadable" else org.decision_notes(SCRIPT)["findings"]
     org.approve(
-        org.ask(), "alice", notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json()
+        org.submit_request(),
+        "alice",
+        notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json(),
     )
     if fate == "withheld":
         del org.attachments[digest]
     if fate == "changed":
-        org.attachments[digest] = org.attachments[org.found()["findings"]]
+        org.attachments[digest] = org.attachments[org.decision_notes()["findings"]]
     record = org.record()
     assert [shared.finding for shared in record.findings] == [MISSING_FINDINGS]
     assert record.requests[0].seats[0].signed[0].despite == ("findings-missing",)
@@ -266,7 +272,7 @@ def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
 
 def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
     org = OrgWithFindings()
-    org.ask(notes=(notes := org.because("é" * 100_000)))
+    org.submit_request(notes=(notes := org.request_notes("é" * 100_000)))
     assert org.record().requests[0].reason == "é" * 3999 + "…"
     org.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
     assert org.record().requests[0].reason == MISSING_TEXT
@@ -283,7 +289,7 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
 
 def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
     org = OrgWithFindings()
-    org.approve(org.approve(org.ask(), "bob/phone"), "carol")
+    org.approve(org.approve(org.submit_request(), "bob/phone"), "carol")
     (request,) = org.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
         assert (
@@ -307,9 +313,9 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
 
 def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
     org = OrgWithFindings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
-    request = org.approve(org.ask(), "alice", notes={})
-    original = org.case(request).ceremony.decisions[0].decision.digest
-    org.ask("ci", on_behalf_of="bob")
+    request = org.approve(org.submit_request(), "alice", notes={})
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
+    org.submit_request("ci", on_behalf_of="bob")
     org.change()
     assert [(step.do, step.who) for step in org.record().next] == [
         (PendingAction.RESUME, ("rita",)),

@@ -52,7 +52,7 @@ class Site:
         self.served.witness()
 
     def release(self, by: str = "alice dan") -> Request:
-        asked = self.served.approve(self.served.ask(), by)
+        asked = self.served.approve(self.served.submit_request(), by)
         self.served.witness()
         return asked
 

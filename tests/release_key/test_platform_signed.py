@@ -82,7 +82,7 @@ class Site:
     def list_key_file(self) -> PublicKey:
         key = create_key_file("release.key", None).public
         self.org.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
-        self.org.look()
+        self.org.cosign_checkpoint()
         self.pin_active_policy()
         return key
 
@@ -410,7 +410,7 @@ def test_copies_count_only_by_the_word_of_the_products_release_key_on_a_release_
 ) -> None:
     site.sign(site.pack(asked := site.release()))
     attack(site, asked)
-    site.org.look()
+    site.org.cosign_checkpoint()
     assert site.code_of(VERIFY) == code
 
 

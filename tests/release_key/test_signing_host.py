@@ -34,7 +34,7 @@ def error(keeper: ReleaseKeyHarness, question: SignRequest) -> str:
 def changing(**changes: Any) -> Callable[[InMemoryOrg], object]:
     def change(org: InMemoryOrg) -> None:
         org.change(**changes)
-        org.look()
+        org.cosign_checkpoint()
 
     return change
 
@@ -121,7 +121,7 @@ def test_bytes_that_were_revoked_under_another_version_are_not_signed(
 
 def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: ReleaseKeyHarness) -> None:
     org = keeper.org
-    org.look()
+    org.cosign_checkpoint()
     earlier, asked = org.status_file(), org.release()
     assert error(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
     org.wait(121 * MINUTE)
@@ -129,7 +129,7 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
     with org.step() as state_machine:
         state_machine.refresh_status(60 * MINUTE)
     assert error(keeper, keeper.question(asked)) == "status.stale"
-    org.look()
+    org.cosign_checkpoint()
     assert keeper.sign(keeper.question(asked))
 
 
@@ -147,7 +147,7 @@ def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_pol
 
 
 def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness) -> None:
-    """A signed artifact with release notes could once be passed off as the list of files (A10)."""
+    """A signed artifact with release notes could once be passed off as the list of files."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
     asked = keeper.org.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
     assert not any(notes in message for message in messages_of("acme", asked, keeper.key.public))
@@ -183,5 +183,5 @@ def test_the_key_signs_nothing_under_settings_that_this_version_cannot_read(
 ) -> None:
     request = keeper.org.release()
     keeper.org.change_by_newer_version()
-    keeper.org.look()
+    keeper.org.cosign_checkpoint()
     assert error(keeper, keeper.question(request)) == "policy.unreadable"

@@ -56,7 +56,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
     tmp_path: Path, tool: str, label: str
 ) -> None:
     if shutil.which(tool) is None:
-        pytest.skip(f"stock tools, for want of {tool}")
+        pytest.skip(f"stock tools, for lack of {tool}")
     keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
     asked = keeper.org.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
@@ -77,7 +77,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
 
 
 @SLOW
-@pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for want of skopeo")
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for lack of skopeo")
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
     """skopeo verifies with podman's library. The image is in a directory, so no registry is needed."""

@@ -16,33 +16,36 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 
 def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:
     """Follow the instructions of ``release-key create``, and return its two sets of consumer commands."""
-    team.found(options="--publish-to web")
-    team.give("keeper", team.machine("consumer") / "trust.json")
+    team.create_organization(options="--publish-to web")
+    team.copy_to("keeper", team.computer("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
     _, settings, policy, checks, compare = (part.splitlines() for part in shown.split("\n\n"))
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write("\n".join(["", *settings[-2:]]))
     present = team.run("alice", "policy show --toml").out
-    (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
+    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
     team.run("alice", "policy edit policy.toml --yes")
     assert "signs widget for other tools" in team.sign_proposal("bob").text
     return checks, compare
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for want of gpgv")
+@pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for lack of gpgv")
 def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_signatures(
     team: ProcessOrg,
 ) -> None:
     checks, compare = set_up_release_key(team)
 
     team.release("1.0")
-    downloads, published = team.machine("consumer"), team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
+    downloads, published = (
+        team.computer("consumer"),
+        team.computer(OPERATOR) / "web" / "widget@1.0.signatures",
+    )
     eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
-    for path in (team.machine("keeper") / "quorumseal-release-key").glob("acme.*"):
-        team.give("consumer", path)
+    for path in (team.computer("keeper") / "quorumseal-release-key").glob("acme.*"):
+        team.copy_to("consumer", path)
     script = "\n".join([*checks[-3:], compare[-1]])
     environment = {"PATH": "/usr/bin:/bin", "GNUPGHOME": str(downloads)}
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)
@@ -57,7 +60,7 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
     team: ProcessOrg,
 ) -> None:
     set_up_release_key(team)
-    directory = team.machine("keeper") / "quorumseal-release-key"
+    directory = team.computer("keeper") / "quorumseal-release-key"
     warning = "has not confirmed the active policy"
 
     def renew_policy() -> str:
@@ -66,7 +69,7 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
 
     def machine_has_active_policy() -> bool:
         remembered = json.loads((directory / "memory.json").read_text())["trust"].get("oldest_policy")
-        status = read_file((team.machine("bob") / ".quorumseal" / "status.json").read_bytes(), StatusFile)
+        status = read_file((team.computer("bob") / ".quorumseal" / "status.json").read_bytes(), StatusFile)
         return bool(remembered == digest_of(status.signed.policy.payload))
 
     assert warning not in renew_policy()
@@ -76,7 +79,7 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
     unreachable = directory.rename(directory.with_name("unreachable"))
     assert warning in renew_policy()
     assert warning in team.run("carol", "doctor").text
-    assert warning in team.run(OPERATOR, "doctor", ends=None).text
+    assert warning in team.run(OPERATOR, "doctor", exit_code=None).text
 
     unreachable.rename(directory)
     eventually(machine_has_active_policy)

@@ -87,7 +87,7 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
 
     assert foresee(org.draft(), "alice") == "key.unlisted"
     assert foresee(org.draft(artifacts=())) == MALFORMED
-    assert foresee(org.ask()) == "statement.repeated"
+    assert foresee(org.submit_request()) == "statement.repeated"
     assert (
         foresee(type("Later", (Statement,), {"TYPE": "later"})(signer="rita", signed_at=START))
         == "format.unknown"
@@ -96,7 +96,7 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
 
 def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
     org = InMemoryOrg()
-    said = org.submit(approval("alice", org.ask(), org.now, ROLES))
+    said = org.submit(approval("alice", org.submit_request(), org.now, ROLES))
     assert (
         answer(check_admissible, said, key("alice"), org.state, org.store, at=org.now) == "statement.repeated"
     )
@@ -114,22 +114,22 @@ def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
     org.release()
     org.wait(DAY)
     assert asks(org, version="2.0") == "policy.expired"
-    assert org.case(org.release(action="revoke")).is_witnessed
+    assert org.ceremony_state_of(org.release(action="revoke")).is_witnessed
 
 
 def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
     org = InMemoryOrg()
-    first = org.ask()
+    first = org.submit_request()
     assert asks(org, expires=START + 5 * DAY) == "request.open_exists"
     assert asks(org, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
     assert asks(org, version="2.0", **notes(supersedes=first.digest)) == "request.supersedes"
     assert asks(org, "ci", on_behalf_of="rita", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert (asks(org, "bob", artifacts=(subject(content=b"evil"),)), org.case(first).ending) == (
+    assert (asks(org, "bob", artifacts=(subject(content=b"evil"),)), org.ceremony_state_of(first).ending) == (
         OK,
         None,
     )
     assert asks(org, **notes(supersedes=first.digest)) == OK
-    assert org.case(first).ending is EndReason.SUPERSEDED
+    assert org.ceremony_state_of(first).ending is EndReason.SUPERSEDED
 
 
 def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,7 +148,7 @@ def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.Monkey
     monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 2)
     org = InMemoryOrg()
     for _ in range(2):
-        org.reject(org.ask(), "rita")
+        org.reject(org.submit_request(), "rita")
     assert (asks(org, version="2"), asks(org, "bob", version="2")) == ("request.too_often", OK)
     org.wait(DAY - MINUTE)
     assert asks(org, version="2") == OK
@@ -159,7 +159,7 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
     org = InMemoryOrg()
     org.release(witness="")
     assert (asks(org, version="2"), asks(org, action="hold")) == ("request.no_witness", OK)
-    org.look()
+    org.cosign_checkpoint()
     assert asks(org, version="2") == OK
 
 
@@ -178,17 +178,17 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
 )
 def test_an_approval_is_taken_only_if_it_can_count(by: str, changes: dict[str, Any], expected: str) -> None:
     org = org_releasing(quorum=TWO_AND_A_SCAN)
-    assert approves(org, org.ask("dan"), by, **changes) == expected
+    assert approves(org, org.submit_request("dan"), by, **changes) == expected
 
 
 def test_a_waived_check_is_not_needed() -> None:
     org = org_releasing(quorum=TWO_AND_A_SCAN, waivable=names("scan"))
-    assert approves(org, org.ask(waivers=names("scan")), "carol") == OK
+    assert approves(org, org.submit_request(waivers=names("scan")), "carol") == OK
 
 
 def test_a_second_approval_must_add_something() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     answers = []
     for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
         org.wait(MINUTE)
@@ -201,7 +201,7 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
 ) -> None:
     monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
     org = InMemoryOrg()
-    asked = org.approve(org.ask(), "alice")
+    asked = org.approve(org.submit_request(), "alice")
     assert [
         approves(org, asked, "bob"),
         rejects(org, asked, "bob"),
@@ -211,7 +211,7 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
 
 def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     org.now += 3 * DAY - TICK
     assert approves(org, asked, "alice") == OK
     org.now += TICK
@@ -222,7 +222,7 @@ def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None
 
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
     org = InMemoryOrg()
-    asked = org.reject(org.ask(), "carol", "")
+    asked = org.reject(org.submit_request(), "carol", "")
     assert (approves(org, asked, "carol"), rejects(org, asked, "carol", "managers")) == (
         "decision.final",
     ) * 2
@@ -232,12 +232,12 @@ def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
 
 def test_a_wrong_clock_stops_no_veto() -> None:
     org = InMemoryOrg()
-    assert attempt(org, org.submit, rejection("carol", org.ask(), START + DAY, ROLES)) == OK
+    assert attempt(org, org.submit, rejection("carol", org.submit_request(), START + DAY, ROLES)) == OK
 
 
 def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
     org = InMemoryOrg()
-    asked = org.ask(action="break-glass")
+    asked = org.submit_request(action="break-glass")
     assert (approves(org, asked, "bob/phone"), rejects(org, asked, "bob/phone")) == (
         "statement.passkey",
         OK,

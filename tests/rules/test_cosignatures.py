@@ -13,7 +13,7 @@ from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.rules import publication
 from quorumseal.rules.publication import bundle_name, changes_publication, make_status, witnessed_since
 from tests.harness.documents import DAY, HOUR, MINUTE, START
-from tests.harness.in_memory_org import FOUNDERS, InMemoryOrg, witnessed_log
+from tests.harness.in_memory_org import INITIAL_SIGNERS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
 from tests.kernel.results import OK, SKEW, answer
 from tests.rules.submission_helpers import attempt, verdict
@@ -31,7 +31,9 @@ def cosigns(org: InMemoryOrg, note: bytes) -> str:
 
 
 def awaited(org: InMemoryOrg) -> list[str]:
-    return [name for name in (*FOUNDERS.split(), "dan") if org.state.needs_cosignature_from(f"acme/{name}")]
+    return [
+        name for name in (*INITIAL_SIGNERS.split(), "dan") if org.state.needs_cosignature_from(f"acme/{name}")
+    ]
 
 
 def test_a_threshold_of_witnesses_publishes_whenever_each_looks() -> None:
@@ -40,9 +42,9 @@ def test_a_threshold_of_witnesses_publishes_whenever_each_looks() -> None:
     assert (awaited(org), answer(org.bundle, first)) == (["bob", "carol"], "release.unwitnessed")
     assert make_status(org.state, org.store, org.prove, at=org.now) is None
     second = org.release("2.0", witness="bob")
-    assert (verdict(org, first), org.case(second).is_witnessed) == (OK, False)
+    assert (verdict(org, first), org.ceremony_state_of(second).is_witnessed) == (OK, False)
     assert awaited(org) == ["alice", "carol"]
-    org.look("carol")
+    org.cosign_checkpoint("carol")
     assert (verdict(org, second), awaited(org)) == (OK, [])
     assert cosigns(org, org.cosignature("alice")) == "needless"
 
@@ -53,7 +55,7 @@ def test_a_cosignature_that_arrives_after_further_commits_counts_for_what_it_saw
     note = org.cosignature("alice")
     second = org.release("2.0", witness="")
     assert [cosigns(org, note), cosigns(org, note)] == [OK, "needless"]
-    assert (verdict(org, first), org.case(second).is_witnessed) == (OK, False)
+    assert (verdict(org, first), org.ceremony_state_of(second).is_witnessed) == (OK, False)
     assert len(open_status(org.status_file(), org.trust).commits) == 1
 
 
@@ -81,7 +83,7 @@ def test_no_false_cosignature_makes_a_release_look_published() -> None:
     for note in false:
         org.force("note", {"cosigned": note.decode(errors="replace")})
     org.force("note", {"cosigned": true.decode()}, asked)
-    assert (org.case(asked).witnessed, awaited(org)) == ({}, ["alice", "bob"])
+    assert (org.ceremony_state_of(asked).witnessed, awaited(org)) == ({}, ["alice", "bob"])
     assert (cosigns(org, true), verdict(org, asked)) == (OK, OK)
 
 
@@ -92,8 +94,8 @@ def test_a_cosignature_dated_after_an_expiry_does_not_spoil_the_bundle(end: str)
     asked = org.release(witness="", notes=None, expires=expires if end == "request" else START + DAY)
     org.now = expires - MINUTE
     assert cosigns(org, org.cosignature("alice", at=expires)) == OK  # for the status
-    assert not org.case(asked).is_witnessed
-    org.look("bob")
+    assert not org.ceremony_state_of(asked).is_witnessed
+    org.cosign_checkpoint("bob")
     assert verdict(org, asked) == OK
 
 
@@ -122,8 +124,8 @@ def test_after_a_new_policy_only_what_the_old_one_lists_witnesses_its_commits(
     asked = org.release(witness="")
     org.change(log=witnessed_log(**log))
     org.log_key = log.get("by", "log")
-    org.look(witness)
-    assert org.case(asked).is_witnessed == is_published
+    org.cosign_checkpoint(witness)
+    assert org.ceremony_state_of(asked).is_witnessed == is_published
     assert open_status(org.status_file(), org.trust).policy == org.state.policy
     assert not is_published or verdict(org, asked) == OK
 
@@ -176,7 +178,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
 
 def test_a_break_glass_never_takes_the_name_of_the_release() -> None:
     org = InMemoryOrg()
-    cases = [org.case(org.release(action=action)) for action in ("break-glass", "release")]
+    cases = [org.ceremony_state_of(org.release(action=action)) for action in ("break-glass", "release")]
     assert list(map(bundle_name, cases)) == [
         "widget@1.0@break-glass.quorumseal.json",
         "widget@1.0.quorumseal.json",
@@ -213,11 +215,11 @@ def test_only_witnesses_revocations_and_policies_change_what_is_published() -> N
         act()
         return changes_publication(before, org.state)
 
-    asked = org.ask()
+    asked = org.submit_request()
     assert not is_news(lambda: org.approve(asked, "alice"))
     assert not is_news(lambda: org.approve(asked, "carol"))
-    assert is_news(org.look)
-    revoking = org.ask(action="revoke")
+    assert is_news(org.cosign_checkpoint)
+    revoking = org.submit_request(action="revoke")
     assert is_news(lambda: org.approve(revoking))
     assert is_news(lambda: org.release(action="release", version="2.0", witness=""))  # of unknown kind
     assert is_news(lambda: org.change())

@@ -24,7 +24,7 @@ from tests.rules.submission_helpers import declares
 )
 def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[int], expected: str) -> None:
     org = InMemoryOrg()
-    asked = org.ask("ci", on_behalf_of="rita")
+    asked = org.submit_request("ci", on_behalf_of="rita")
     answers = [
         declares(org, Extension, by, request=asked.digest, deadline=org.now + day * DAY) for day in days
     ]
@@ -33,21 +33,21 @@ def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[
 
 def test_an_extension_moves_the_end_and_revives_nothing() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     org.declare(Extension, "rita", request=asked.digest, deadline=org.now + 4 * DAY)
     org.wait(4 * DAY - TICK)
-    assert org.case(asked).ending is None
+    assert org.ceremony_state_of(asked).ending is None
     org.now += TICK
     assert (
         declares(org, Extension, "rita", request=asked.digest, deadline=asked.expires) == "ceremony.expired"
     )
     org.wait(TICK)
-    assert org.case(asked).ending is EndReason.EXPIRED
+    assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
 
 
 def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     for _ in range(10):
         assert declares(org, Reminder, "bob", request=asked.digest) == OK
         org.wait(HOUR - TICK)
@@ -67,4 +67,6 @@ def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy(
         org.wait(MINUTE)
         answers.append(declares(org, Report, by, request=about.digest, text=FOREIGN))
     assert answers == ["report.needless", "report.not_allowed", OK, OK, OK, "report.too_many", OK]
-    assert [report.signer for report in org.case(urgent).declarations(Report)] == ["alice"] * 3 + ["bob"]
+    assert [report.signer for report in org.ceremony_state_of(urgent).declarations(Report)] == [
+        "alice"
+    ] * 3 + ["bob"]

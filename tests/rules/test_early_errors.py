@@ -29,14 +29,14 @@ def test_an_oversized_statement_is_refused_before_it_is_parsed() -> None:
 
 def test_a_decision_must_name_its_request_by_a_well_formed_digest() -> None:
     org = InMemoryOrg()
-    request = org.ask()
+    request = org.submit_request()
     payload = rejection("carol", request, org.now, ROLES).payload
     assert answer(find_decided_request, payload.replace(request.digest.encode(), b"../other")) == MALFORMED
 
 
 def test_nobody_reports_on_a_break_glass_that_is_still_open() -> None:
     org = InMemoryOrg()
-    request = org.ask(action="break-glass")
+    request = org.submit_request(action="break-glass")
     assert declares(org, Report, "alice", request=request.digest, text=FOREIGN) == "report.needless"
 
 
@@ -79,7 +79,7 @@ def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a
 @pytest.mark.parametrize(("previous", "counted"), [(None, 1), (FOREIGN, 0)])
 def test_a_note_counts_only_if_it_names_no_previous_entry(previous: str | None, counted: int) -> None:
     org = InMemoryOrg()
-    request = org.ask()
+    request = org.submit_request()
     reminder = Reminder(signer="rita", signed_at=org.now, request=request.digest)
     note = Entry(
         type=EntryType.NOTE,
@@ -101,7 +101,7 @@ def test_a_snapshot_is_refused_if_the_store_has_two_beginnings_for_its_log() -> 
 
 def test_no_cosignature_counts_for_a_log_whose_key_cannot_sign_checkpoints() -> None:
     org = InMemoryOrg()
-    org.look("alice")
+    org.cosign_checkpoint("alice")
     cosigned = org.store.entries[-1].entry
     assert open_cosignature(cosigned, witnessed_log()).witness == "acme/alice"
     assert answer(open_cosignature, cosigned, witnessed_log(by="log/p256")) == "cosignature.unlisted"

@@ -6,12 +6,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
 from tests.harness.documents import need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, InMemoryOrg
 
 
 def org_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
     signers = (*POLICY.signers, signer("erin", "engineering"), signer("pia/phone", "product"))
-    rules = (rule("release", (need("engineering", engineers), need("product")), ASKERS),)
+    rules = (rule("release", (need("engineering", engineers), need("product")), REQUESTER_ROLES),)
     return InMemoryOrg(signers=signers, rules=rules, notes=replace(SETTINGS, turns=turns).to_json())
 
 
@@ -30,13 +30,13 @@ def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
     engineers: int, turns: tuple[str, ...], approved: str, asked: str
 ) -> None:
     org = org_of(engineers, turns)
-    ceremony_state = org.case(org.approve(org.ask(), approved))
+    ceremony_state = org.ceremony_state_of(org.approve(org.submit_request(), approved))
     assert approvers_to_notify(ceremony_state, org.state) == set(asked.split())
 
 
 def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
     org = org_of(1)
-    ceremony_state = org.case(org.ask())
+    ceremony_state = org.ceremony_state_of(org.submit_request())
     link = f"https://approve.acme.example/#{ceremony_state.request.digest[7:]}/pia"
     assert [find_passkey_link(name, ceremony_state, org.state) for name in ("pia", "alice")] == [link, None]
     org.block("pia", "alice bob")

@@ -22,7 +22,7 @@ from quorumseal.rules.proposals import (
 )
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 from tests.harness.documents import START, need, revoked_keys, sign, signer
-from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg, founding, witnessed_log
+from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg, first_proposal, witnessed_log
 from tests.harness.keys import key, key_ids, secret
 from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 from tests.rules.submission_helpers import attempt
@@ -134,12 +134,16 @@ def test_a_proposal_is_adopted_only_if_work_can_go_on_under_it(
 
 def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
     state_machine = CoordinatorStateMachine(None, MemoryStore(), at=START)
-    assert awaited_signers(founding(by="alice bob dan"), None) == ("carol",)
-    assert answer(state_machine.adopt_policy, founding(by="alice bob")) == "proposal.unsigned"
-    assert answer(state_machine.adopt_policy, replace(founding(), root_payload=None)) == "proposal.root"
-    assert answer(state_machine.adopt_policy, founding(replace(ROOT, previous=FOREIGN))) == "proposal.stale"
+    assert awaited_signers(first_proposal(by="alice bob dan"), None) == ("carol",)
+    assert answer(state_machine.adopt_policy, first_proposal(by="alice bob")) == "proposal.unsigned"
+    assert answer(state_machine.adopt_policy, replace(first_proposal(), root_payload=None)) == "proposal.root"
     assert (
-        answer(build_signed_policy, founding(replace(ROOT, quorum=(need("root", 4),))), None) == "root.quorum"
+        answer(state_machine.adopt_policy, first_proposal(replace(ROOT, previous=FOREIGN)))
+        == "proposal.stale"
+    )
+    assert (
+        answer(build_signed_policy, first_proposal(replace(ROOT, quorum=(need("root", 4),))), None)
+        == "root.quorum"
     )
 
 
@@ -291,14 +295,14 @@ def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: 
 @pytest.mark.parametrize("changes", [{}, {"signers": POLICY.signers[:-1]}, {"log": NEW_LOG}])
 def test_a_signed_policy_is_adopted_at_once_and_ends_open_requests(changes: dict[str, Any]) -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     assert attempt(org, org.change, **changes) == OK
-    assert org.case(asked).ending is EndReason.VOID
+    assert org.ceremony_state_of(asked).ending is EndReason.VOID
 
 
 def test_a_signed_policy_does_not_wait_for_a_witness_who_can_still_cosign_afterward() -> None:
     org = InMemoryOrg()
     asked = org.release(witness="")
     assert attempt(org, org.change) == OK
-    org.look("alice")
+    org.cosign_checkpoint("alice")
     assert org.bundle(asked)

@@ -28,7 +28,7 @@ def act(org: InMemoryOrg, chance: Random) -> None:
     lifts = known if action == "release" and chance.random() < 0.5 else frozenset()
     acts: list[tuple[float, Callable[[], object]]] = [
         (10, lambda: asks(org, by, action, chance.choice("123"), artifacts=files, lifts=lifts)),
-        (3, lambda: attempt(org, org.look, chance.choice(["alice", "bob", "carol"]))),
+        (3, lambda: attempt(org, org.cosign_checkpoint, chance.choice(["alice", "bob", "carol"]))),
         (2, lambda: org.wait(chance.choice([10 * MINUTE, HOUR, DAY]))),
         (0.2, lambda: attempt(org, org.block, chance.choice(["carol", "dan"]), by)),
         (0.2, lambda: attempt(org, org.change)),
@@ -59,7 +59,7 @@ def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(see
         assert org.now < next_timer_at(state)
     assert read_snapshot(write_snapshot(org.state), org.store) == org.state
 
-    org.look("alice")
+    org.cosign_checkpoint("alice")
     released = find_ceremonies(org.store, index_keys.released("widget"))
     assert released
     unrevoked = set()

@@ -28,9 +28,9 @@ def interrupt(
     org: InMemoryOrg, by: str = "rita", approver: str = "alice", **changes: Any
 ) -> tuple[Request, str]:
     """Return a request that was approved once and then interrupted, and the digest of that approval."""
-    request = org.approve(org.ask(by), approver)
+    request = org.approve(org.submit_request(by), approver)
     org.change(**changes)
-    return request, org.case(request).ceremony.decisions[0].decision.digest
+    return request, org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
 
 
 def renewal_error(org: InMemoryOrg, request: Request, original: str, by: str = "alice") -> object:
@@ -53,13 +53,13 @@ def test_an_approval_survives_several_policy_changes_and_an_extension() -> None:
     org.declare(Extension, "rita", request=second.digest, deadline=org.now + 4 * DAY)
     org.change()
     third = org.resume(second)
-    org.ask(version="2.0")
+    org.submit_request(version="2.0")
     assert backlog_of(org) == [[], [], ["alice"]]
     cases = ceremonies_of(org.store, "widget", "1.0")
     assert first_requested_at(cases[-1], cases) == cases[0].chain[0].entry.at
     assert approves(org, third, "alice", "engineering", notes={"renews": original}) == OK
     assert backlog_of(org) == [[], [], []]
-    assert org.case(org.approve(third, "carol")).is_committed
+    assert org.ceremony_state_of(org.approve(third, "carol")).is_committed
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_a_veto_of_another_request_for_the_version_uses_up_the_approval() -> Non
     org = InMemoryOrg()
     request, original = interrupt(org)
     resumed = org.resume(request)
-    org.reject(org.ask("bob"), "carol")
+    org.reject(org.submit_request("bob"), "carol")
     assert renewal_error(org, resumed, original) == "request"
 
 
@@ -109,8 +109,8 @@ def test_a_coordinator_cannot_collect_renewals_for_two_copies_of_a_request() -> 
 @pytest.mark.parametrize("by", ["bob", "carol", "rita"], ids=["rejection", "veto", "cancellation"])
 def test_a_rejection_prevents_renewal_even_if_the_abort_was_withheld(by: str) -> None:
     org = InMemoryOrg()
-    request = org.approve(org.ask(), "alice")
-    original = org.case(request).ceremony.decisions[0].decision.digest
+    request = org.approve(org.submit_request(), "alice")
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.force("statement", rejection(by, request, org.now, ROLES).to_json(), request)
     org.change()
     assert backlog_of(org) == [[], [], []]
@@ -191,8 +191,8 @@ def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_void(
     org = InMemoryOrg()
     good_until = org.state.witness_state.head
     org.release(by="bob dan")
-    request = org.approve(org.ask("rita", "revoke"), "alice")
-    original = org.case(request).ceremony.decisions[0].decision.digest
+    request = org.approve(org.submit_request("rita", "revoke"), "alice")
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.change(**without_dans_key(good_until))
     assert approves(org, org.resume(request), "alice", "engineering", notes={"renews": original}) == OK
 
@@ -220,9 +220,11 @@ def test_a_renewal_says_no_more_than_its_original(roles: str, checks: str, notes
 def test_a_temporary_action_is_never_resumed(action: str, is_resumable: bool) -> None:
     org = InMemoryOrg()
     org.release()
-    request = org.ask("rita", action, "2.0" if action == "break-glass" else "1.0")
+    request = org.submit_request("rita", action, "2.0" if action == "break-glass" else "1.0")
     org.change()
-    assert find_interrupted(org.state, org.store, at=org.now) == [(org.case(request), is_resumable)]
+    assert find_interrupted(org.state, org.store, at=org.now) == [
+        (org.ceremony_state_of(request), is_resumable)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -254,7 +256,7 @@ def test_the_state_forgets_interrupted_requests_after_their_deadlines() -> None:
 
 def test_a_jobs_request_is_listed_under_the_person_who_started_the_job() -> None:
     org = InMemoryOrg(notes=FakeOidcIssuer().settings(machine="ci").to_json())
-    org.ask("ci", on_behalf_of="rita")
+    org.submit_request("ci", on_behalf_of="rita")
     org.change()
     assert backlog_of(org) == [[], ["rita"], []]
 

@@ -82,7 +82,7 @@ def busy_org() -> InMemoryOrg:
     org.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
     org.release("2.0", witness="alice bob")
     org.release("2.0", product="gadget")
-    org.declare(Reminder, "bob", request=org.approve(org.ask(version="3.0"), "alice").digest)
+    org.declare(Reminder, "bob", request=org.approve(org.submit_request(version="3.0"), "alice").digest)
     org.block("dan", "alice bob", invitation=key("invitation"))
     return org
 
@@ -125,7 +125,9 @@ def test_a_history_finds_releases_policies_and_logs() -> None:
 
 def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
     true = InMemoryOrg().state.root.digest
-    posing = UncheckedLog(PolicyFixture.found(replace(ROOT, previous=true), POLICY, "alice bob"), START)
+    posing = UncheckedLog(
+        PolicyFixture.create_first(replace(ROOT, previous=true), POLICY, "alice bob"), START
+    )
     assert answer(start_log, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
 
 
@@ -141,7 +143,7 @@ def test_no_origin_is_used_twice() -> None:
 
 def test_unreadable_settings_stop_no_witness() -> None:
     first = UncheckedLog(
-        PolicyFixture.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
+        PolicyFixture.create_first(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
     state = start_log(first, MemoryStore(), pinned=None, at=START)
     assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
@@ -149,7 +151,7 @@ def test_unreadable_settings_stop_no_witness() -> None:
 
 def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
     org = InMemoryOrg()
-    other, asked = org.ask(version="2.0"), org.ask()
+    other, asked = org.submit_request(version="2.0"), org.submit_request()
     longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
     block = KeyBlock(
         signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})
@@ -178,25 +180,25 @@ def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for
 
 def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
     for _ in range(2):
         org.force("note", reminder.to_json(), asked)
         org.wait(2 * HOUR)
-    assert len(org.case(asked).declared) == 1
+    assert len(org.ceremony_state_of(asked).declared) == 1
 
 
 @pytest.mark.parametrize("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
 def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     org.force("abort", body, asked)
-    assert org.case(asked).ending is EndReason.VOID
+    assert org.ceremony_state_of(asked).ending is EndReason.VOID
 
 
 def test_a_vetoed_request_does_not_open_again() -> None:
     org = InMemoryOrg()
-    asked = org.reject(org.ask(), "carol")
+    asked = org.reject(org.submit_request(), "carol")
     org.wait(DAY)
     assert attempt(org, org.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
     assert attempt(org, org.submit, sign(asked, "rita")) == OK

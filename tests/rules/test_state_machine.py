@@ -59,7 +59,7 @@ def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
 
 def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
     org = InMemoryOrg()
-    asked = org.ask()
+    asked = org.submit_request()
     envelope = approval("carol", asked, org.now, ROLES)
     assert not is_logged(envelope, org.store)
     first = org.submit(envelope)
@@ -100,7 +100,7 @@ def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> Non
         return has_signed(key, envelope)
 
     monkeypatch.setattr(Key, "has_signed", counting)
-    asked = org.ask()
+    asked = org.submit_request()
     org.declare(Reminder, "bob", request=asked.digest)
     org.approve(asked)
     assert len(verified) == 4
@@ -115,7 +115,7 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
         asked_for.append(label.split()[0])
         return find(store, label, **bounds)
 
-    asked = org.ask()
+    asked = org.submit_request()
     monkeypatch.setattr(MemoryStore, "find", noting)
     monkeypatch.delattr(tally, "fill_seats")
     org.approve(asked, "alice")

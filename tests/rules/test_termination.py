@@ -40,13 +40,13 @@ def test_a_ceremony_ends_as_soon_as_its_end_is_certain(
     rule: dict[str, Any], acts: str, expected: EndReason | None
 ) -> None:
     org = org_releasing(**rule)
-    asked = org.ask()
+    asked = org.submit_request()
     for act in acts.split():
         if act[0] == "!":
             org.block(act[1:], "alice bob")
         else:
             (org.approve if act[0] == "+" else org.reject)(asked, act[1:])
-    assert org.case(asked).ending is expected
+    assert org.ceremony_state_of(asked).ending is expected
 
 
 def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
@@ -54,67 +54,74 @@ def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
         (InMemoryOrg(), START + MINUTE + 3 * DAY),
         (InMemoryOrg(expires=START + HOUR), START + HOUR),
     ):
-        asked = org.ask()
+        asked = org.submit_request()
         org.wait(end - org.now - TICK)
-        assert (org.case(asked).ending, next_timer_at(org.state)) == (None, end)
+        assert (org.ceremony_state_of(asked).ending, next_timer_at(org.state)) == (None, end)
         org.wait(TICK)
-        assert (org.case(asked).ending, org.case(asked).ended_at) == (EndReason.EXPIRED, end)
+        assert (org.ceremony_state_of(asked).ending, org.ceremony_state_of(asked).ended_at) == (
+            EndReason.EXPIRED,
+            end,
+        )
 
 
 def test_approvals_that_a_coordinator_took_after_the_deadline_commit_nothing() -> None:
     org = InMemoryOrg()
-    asked = org.approve(org.ask(), "alice")
+    asked = org.approve(org.submit_request(), "alice")
     org.now += 3 * DAY
     org.force("statement", approval("carol", asked, org.now, ROLES).to_json(), asked)
-    assert find_end_reason(org.case(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
+    assert (
+        find_end_reason(org.ceremony_state_of(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
+    )
 
 
 def test_the_first_commit_ends_the_other_requests_for_its_version() -> None:
     org = InMemoryOrg()
     others = (
-        org.ask("bob"),
-        org.ask("dan", artifacts=(subject(content=b"evil"),)),
-        org.ask("bob", "break-glass"),
+        org.submit_request("bob"),
+        org.submit_request("dan", artifacts=(subject(content=b"evil"),)),
+        org.submit_request("bob", "break-glass"),
     )
-    later = org.ask("bob", version="2.0")
+    later = org.submit_request("bob", version="2.0")
     org.release()
-    assert [org.case(request).ending for request in (*others, later)] == [EndReason.SUPERSEDED] * 3 + [None]
+    assert [org.ceremony_state_of(request).ending for request in (*others, later)] == [
+        EndReason.SUPERSEDED
+    ] * 3 + [None]
 
 
 def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None:
     org = InMemoryOrg()
     org.release()
-    asked = org.ask(version="2.0", artifacts=(subject(),))
+    asked = org.submit_request(version="2.0", artifacts=(subject(),))
     org.release(action="hold")
-    assert org.case(asked).ending is None
+    assert org.ceremony_state_of(asked).ending is None
     org.release(action="revoke")
-    assert org.case(asked).ending is EndReason.SUPERSEDED
+    assert org.ceremony_state_of(asked).ending is EndReason.SUPERSEDED
 
 
 def test_the_veto_window_runs_from_the_quorum_and_no_further_approval_moves_it() -> None:
     org = InMemoryOrg()
-    asked = org.approve(org.ask(action="break-glass"), "alice")
+    asked = org.approve(org.submit_request(action="break-glass"), "alice")
     org.wait(HOUR)
     met = org.now
     org.approve(asked, "carol")
     org.wait(WINDOW - TICK)
     org.approve(asked, "dan")
-    assert who_could_veto(org.case(asked).ceremony, frozenset()) == ("bob",)
-    assert (org.case(asked).ending, next_timer_at(org.state)) == (None, met + WINDOW)
+    assert who_could_veto(org.ceremony_state_of(asked).ceremony, frozenset()) == ("bob",)
+    assert (org.ceremony_state_of(asked).ending, next_timer_at(org.state)) == (None, met + WINDOW)
     org.wait(TICK)
-    assert org.case(asked).is_committed
+    assert org.ceremony_state_of(asked).is_committed
 
 
 def test_the_window_ends_once_nobody_is_left_who_could_veto() -> None:
     org = InMemoryOrg()
-    asked = org.approve(org.ask("bob", "break-glass"))
-    assert org.case(asked).ending is None
-    assert org.case(org.approve(asked, "dan")).is_committed
+    asked = org.approve(org.submit_request("bob", "break-glass"))
+    assert org.ceremony_state_of(asked).ending is None
+    assert org.ceremony_state_of(org.approve(asked, "dan")).is_committed
 
 
 def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
     org = InMemoryOrg()
-    asked = org.approve(org.ask(action="break-glass"))
+    asked = org.approve(org.submit_request(action="break-glass"))
     org.block("carol", "carol")
     org.wait(HOUR)
     org.approve(asked, "dan")
@@ -124,15 +131,17 @@ def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
 def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
     org = InMemoryOrg()
     notes = RequestNotes(deadline=START + HOUR).to_json()
-    vetoed, kept = (org.ask(action="break-glass", version=version, notes=notes) for version in "12")
-    short = org.ask(action="break-glass", version="3", notes=None, expires=START + HOUR)
+    vetoed, kept = (
+        org.submit_request(action="break-glass", version=version, notes=notes) for version in "12"
+    )
+    short = org.submit_request(action="break-glass", version="3", notes=None, expires=START + HOUR)
     org.now = START + HOUR - TICK
     for request in vetoed, kept, short:
         org.approve(request)
     org.wait(WINDOW - TICK)
     assert rejects(org, vetoed, "bob") == OK
     org.wait(TICK)
-    assert [org.case(request).ending for request in (vetoed, kept, short)] == [
+    assert [org.ceremony_state_of(request).ending for request in (vetoed, kept, short)] == [
         EndReason.REJECTED,
         EndReason.COMMITTED,
         EndReason.EXPIRED,
@@ -141,22 +150,31 @@ def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
 
 def test_roles_are_invited_in_turn_but_in_an_emergency_all_at_once() -> None:
     org = org_with(turns=("absent", "engineering", "security"))
-    asked, urgent = org.ask(), org.ask(action="break-glass", version="2")
+    asked, urgent = org.submit_request(), org.submit_request(action="break-glass", version="2")
     engineers, security = ("alice", "bob"), ("carol", "dan")
-    assert invited_approvers(org.case(asked), org.state) == {"engineering": engineers, "security": ()}
-    assert invited_approvers(org.case(urgent), org.state) == {"engineering": engineers, "security": security}
+    assert invited_approvers(org.ceremony_state_of(asked), org.state) == {
+        "engineering": engineers,
+        "security": (),
+    }
+    assert invited_approvers(org.ceremony_state_of(urgent), org.state) == {
+        "engineering": engineers,
+        "security": security,
+    }
     org.approve(asked, "alice")
-    assert invited_approvers(org.case(asked), org.state) == {"engineering": (), "security": security}
+    assert invited_approvers(org.ceremony_state_of(asked), org.state) == {
+        "engineering": (),
+        "security": security,
+    }
     org.reject(asked, "rita")
-    assert invited_approvers(org.case(asked), org.state) == {"engineering": (), "security": ()}
+    assert invited_approvers(org.ceremony_state_of(asked), org.state) == {"engineering": (), "security": ()}
 
 
 def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
     org = InMemoryOrg()
-    asked = org.approve(org.ask(), "dan")
+    asked = org.approve(org.submit_request(), "dan")
     org.block("dan", "dan")
     org.block("carol", "carol")
-    assert invited_approvers(org.case(asked), org.state)["security"] == ("dan",)
+    assert invited_approvers(org.ceremony_state_of(asked), org.state)["security"] == ("dan",)
     org.wait(MINUTE)
     assert (approves(org, asked, "dan"), approves(org, asked, "dan/spare")) == ("key.blocked", OK)
 
@@ -164,4 +182,4 @@ def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
 @pytest.mark.parametrize(("by", "objectors"), [("carol", {"carol"}), ("rita", set())])
 def test_a_requester_who_cancels_is_no_objector(by: str, objectors: set[str]) -> None:
     org = InMemoryOrg()
-    assert org.case(org.reject(org.ask(), by)).objectors == objectors
+    assert org.ceremony_state_of(org.reject(org.submit_request(), by)).objectors == objectors

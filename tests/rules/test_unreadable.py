@@ -55,7 +55,7 @@ def test_one_unknown_field_or_value_makes_the_settings_unreadable_but_not_the_ag
     assert has_readable_settings(org.state.policy)
     org.change_by_newer_version(notes=SIGNED_SETTINGS | changes)
     assert not has_readable_settings(org.state.policy)
-    assert attempt(org, org.ask) == "policy.unreadable"
+    assert attempt(org, org.submit_request) == "policy.unreadable"
     assert (agent_keys_of(org.state.policy), is_demo(org.state.policy)) == (SETTINGS.agents, False)
     assert isinstance(read_snapshot(write_snapshot(org.state), org.store).settings, Unreadable)
 
@@ -64,7 +64,7 @@ def test_notes_in_the_root_count_as_unreadable_settings() -> None:
     org, root = InMemoryOrg(), replace(ROOT, notes={"future_setting": True})
     assert attempt(org, org.change, root=root) == "proposal.unreadable"
     org.change_by_newer_version(root=root)
-    assert attempt(org, org.ask) == "policy.unreadable"
+    assert attempt(org, org.submit_request) == "policy.unreadable"
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_notes_in_the_root_count_as_unreadable_settings() -> None:
 def test_nothing_is_requested_or_approved_under_unreadable_settings(
     org: InMemoryOrg, action: str, version: str
 ) -> None:
-    assert attempt(org, org.ask, "rita", action, version) == "policy.unreadable"
+    assert attempt(org, org.submit_request, "rita", action, version) == "policy.unreadable"
     request = org.force_request("rita", action, version)
     assert attempt(org, org.approve, request) == "policy.unreadable"
 
@@ -84,12 +84,12 @@ def test_the_policy_does_not_change_under_unreadable_settings(org: InMemoryOrg) 
 
 def test_members_still_reject_block_hold_remind_and_cosign(org: InMemoryOrg) -> None:
     request = org.force_request(version="2.0")
-    assert invited_approvers(org.case(request), org.state)["security"] == ("carol", "dan")
+    assert invited_approvers(org.ceremony_state_of(request), org.state)["security"] == ("carol", "dan")
     org.declare(Reminder, "rita", request=request.digest)
-    assert org.case(org.reject(request, "carol")).ending is EndReason.REJECTED
+    assert org.ceremony_state_of(org.reject(request, "carol")).ending is EndReason.REJECTED
     org.block("dan", "alice bob")
     assert {key("dan").id, key("dan/witness").id} <= org.state.blocked
-    assert org.case(org.release(action="hold")).is_witnessed
+    assert org.ceremony_state_of(org.release(action="hold")).is_witnessed
 
 
 def test_blocks_begin_and_end_in_the_same_way_under_unreadable_settings() -> None:
@@ -110,7 +110,7 @@ def test_a_coordinator_admits_no_extension_but_a_replica_follows_a_logged_one(or
     )
     assert attempt(org, org.submit, extension) == "policy.unreadable"
     org.force("note", extension.to_json(), request)
-    assert org.case(request).deadline == later
+    assert org.ceremony_state_of(request).deadline == later
 
 
 def test_a_break_glass_is_not_committed_after_the_default_veto_window(org: InMemoryOrg) -> None:
@@ -118,38 +118,41 @@ def test_a_break_glass_is_not_committed_after_the_default_veto_window(org: InMem
     for name in ("alice", "carol"):
         org.force("statement", approval(name, request, org.now, ROLES).to_json(), request)
     org.wait(HOUR)
-    assert org.case(request).ending is None
+    assert org.ceremony_state_of(request).ending is None
     org.wait(3 * DAY)
-    assert org.case(request).ending is EndReason.EXPIRED
+    assert org.ceremony_state_of(request).ending is EndReason.EXPIRED
 
 
 def test_a_request_with_unreadable_notes_is_neither_approved_nor_committed_and_stops_no_other() -> None:
     org = InMemoryOrg()
-    first = org.ask("bob")
+    first = org.submit_request("bob")
     notes = RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json() | {"future_field": 1}
     request = org.force_request("bob", notes=notes)
     assert attempt(org, org.approve, request) == "statement.unreadable"
-    assert org.case(request).deadline == request.expires
+    assert org.ceremony_state_of(request).deadline == request.expires
     for name in ("alice", "carol"):
         org.force("statement", approval(name, request, org.now, ROLES).to_json(), request)
-    assert commits_at(org.case(request), org.state) is None
-    assert org.case(org.approve(first)).is_committed
-    assert org.case(request).ending is EndReason.SUPERSEDED
+    assert commits_at(org.ceremony_state_of(request), org.state) is None
+    assert org.ceremony_state_of(org.approve(first)).is_committed
+    assert org.ceremony_state_of(request).ending is EndReason.SUPERSEDED
 
 
 def test_a_rejection_with_unreadable_notes_counts_and_keeps_its_texts() -> None:
     org, reason = InMemoryOrg(), digest_of(b"why")
-    request, notes = org.ask(), {"reason": reason, "future_field": "text"}
+    request, notes = org.submit_request(), {"reason": reason, "future_field": "text"}
     rejection = org.declare(
         Rejection, "bob", request=request.digest, roles=frozenset({"engineering"}), notes=notes
     )
-    assert (attachments_of(rejection), org.case(request).objectors) == (frozenset({reason}), {"bob"})
-    assert org.case(org.approve(request)).is_committed
+    assert (attachments_of(rejection), org.ceremony_state_of(request).objectors) == (
+        frozenset({reason}),
+        {"bob"},
+    )
+    assert org.ceremony_state_of(org.approve(request)).is_committed
 
 
 def test_a_declaration_with_notes_is_refused_unless_it_is_a_block() -> None:
     org, notes = InMemoryOrg(), {"future_field": 1}
-    request = org.ask()
+    request = org.submit_request()
     assert (
         attempt(org, org.declare, Reminder, "rita", request=request.digest, notes=notes)
         == "statement.unreadable"

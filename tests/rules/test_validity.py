@@ -26,8 +26,8 @@ NEW_LOG = "log.acme.example/2"
 
 
 def condition(org: InMemoryOrg, asked: Request) -> Validity:
-    org.look("bob")
-    found = validity_of(org.case(asked), org.state, org.store, at=org.now).condition
+    org.cosign_checkpoint("bob")
+    found = validity_of(org.ceremony_state_of(asked), org.state, org.store, at=org.now).condition
     assert verdict(org, asked) in CODES[found]
     return found
 
@@ -76,14 +76,17 @@ def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> N
     org = InMemoryOrg()
     org.release()
     twin, gadget = org.release("2.0", artifacts=(subject(),)), org.release(product="gadget")
-    hold = org.case(org.release(action="hold"))
+    hold = org.ceremony_state_of(org.release(action="hold"))
     lifting = org.release(lifts=frozenset({hold.chain[-1].entry.digest}))
     assert [condition(org, request) for request in (twin, gadget, lifting)] == [
         Validity.HELD,
         Validity.GOOD,
         Validity.GOOD,
     ]
-    assert validity_of(org.case(twin), org.state, org.store, at=org.now).until == hold.ceremony.until
+    assert (
+        validity_of(org.ceremony_state_of(twin), org.state, org.store, at=org.now).until
+        == hold.ceremony.until
+    )
 
 
 @pytest.mark.slow
@@ -103,8 +106,8 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
     perhaps_lose_the_log(2)
     good_until = org.state.witness_state.head
     after = org.release("3", by="alice dan")
-    without = org.approve(org.ask("bob", version="4"), "dan carol alice")
-    org.look("bob")
+    without = org.approve(org.submit_request("bob", version="4"), "dan carol alice")
+    org.cosign_checkpoint("bob")
     perhaps_lose_the_log(3)
     revoke_key(org, stolen, good_until)
     found = [condition(org, request) for request in (before, just_before, after, without)]
@@ -132,7 +135,7 @@ def test_a_release_that_a_new_log_dropped_is_unlisted() -> None:
 
 def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
     org = InMemoryOrg()
-    ceremony_state = org.case(org.release(witness=""))
+    ceremony_state = org.ceremony_state_of(org.release(witness=""))
     found = [
         validity_of(ceremony_state, org.state, org.store, at=at).condition
         for at in (org.now, ceremony_state.request.expires)
@@ -145,7 +148,7 @@ def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> 
     org.release()
     twin = org.release("2.0", artifacts=(subject(),))
     org.release(action="hold")
-    org.look("bob")
+    org.cosign_checkpoint("bob")
     bundle, status = org.bundle(twin), open_status(org.status_file(), org.trust)
     assert verify_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
     assert answer(verify_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"

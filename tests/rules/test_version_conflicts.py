@@ -15,7 +15,7 @@ SAME, OTHER = (subject(),), (subject(content=b"other"),)
 
 
 def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
-    return frozenset(org.case(request).chain[-1].entry.digest for request in taken_back)
+    return frozenset(org.ceremony_state_of(request).chain[-1].entry.digest for request in taken_back)
 
 
 @pytest.mark.slow
@@ -62,9 +62,9 @@ def test_what_may_be_asked_follows_from_what_was_approved(before: str, asked: st
 
 def test_a_version_keeps_its_spelling() -> None:
     org = InMemoryOrg()
-    other = org.ask("bob", version="1.0-RC1")
+    other = org.submit_request("bob", version="1.0-RC1")
     org.release("1.0-rc1")
-    assert (org.case(other).ending, asks(org, version="1.0-RC1")) == (
+    assert (org.ceremony_state_of(other).ending, asks(org, version="1.0-RC1")) == (
         EndReason.SUPERSEDED,
         "request.version_case",
     )
@@ -91,9 +91,9 @@ def test_a_request_that_lifts_a_hold_outlives_it() -> None:
     org.release()
     lifts = lifting(org, org.release(action="hold"))
     org.wait(2 * DAY)
-    asked = org.ask(lifts=lifts)
+    asked = org.submit_request(lifts=lifts)
     org.wait(2 * DAY)
-    assert org.case(org.approve(asked)).is_committed
+    assert org.ceremony_state_of(org.approve(asked)).is_committed
     assert asks(org, lifts=lifts) == "request.already_approved"
 
 
@@ -115,9 +115,9 @@ def test_a_release_that_no_witness_saw_in_time_is_asked_for_again() -> None:
 
 def test_break_glass_has_a_quota_for_each_product_and_quarter() -> None:
     org = org_with(break_glass_per_quarter=1)
-    waiting = org.ask("bob", "break-glass", "2.0")
+    waiting = org.submit_request("bob", "break-glass", "2.0")
     first = org.release(action="break-glass")
-    assert org.case(waiting).ending is EndReason.VOID
+    assert org.ceremony_state_of(waiting).ending is EndReason.VOID
     org.declare(Report, "alice", request=first.digest, text=FOREIGN)
     assert asks(org, action="break-glass", version="3") == "break_glass.quota"
     assert asks(org, action="break-glass", version="3", product="gadget") == OK

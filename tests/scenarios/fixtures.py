@@ -65,7 +65,7 @@ def team_of_three(witness_threshold: int = 1) -> ExampleOrg:
         ),
         log=log(TEAM, witness_threshold),
     )
-    return ExampleOrg(PolicyFixture.found(root, policy, TEAM))
+    return ExampleOrg(PolicyFixture.create_first(root, policy, TEAM))
 
 
 def replace_sams_laptop(team: ExampleOrg, good_until: str) -> None:

@@ -9,7 +9,7 @@ from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.verifier import Bundle
 from tests.harness.documents import DAY, START, log, names, need, revoked_keys, rule, signer
-from tests.harness.example_org import FIRST, FOUNDERS, ROOT, TWO, ExampleOrg
+from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ROOT, TWO, ExampleOrg
 from tests.harness.unchecked_log import HonestWitness
 from tests.scenarios.fixtures import PAIR, VERIFIED, answer, forged_bundle, forged_status, team_of_three
 
@@ -21,8 +21,8 @@ def after_the_founders_left() -> ExampleOrg:
     acme.change(
         "erin frank",
         root=replace(ROOT, quorum=(need("root", 2),), signers=ROOT.signers[4:]),
-        root_by=FOUNDERS,
-        signers=FIRST.signers_with(without=FOUNDERS),
+        root_by=INITIAL_SIGNERS,
+        signers=FIRST.signers_with(without=INITIAL_SIGNERS),
         log=log("erin frank", 2),
         expires=START + 3000 * DAY,
     )
@@ -72,14 +72,14 @@ def test_limit_a_signed_draft_serves_on_a_fork_until_a_true_status() -> None:
 
 
 def test_limit_a_former_quorum_deceives_who_has_an_old_trust_file_and_no_status() -> None:
-    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, FOUNDERS, "alice carol")
+    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
     assert answer(acme, forged) == VERIFIED
     assert answer(acme, forged, acme.status()) == "release.unlisted"
     assert answer(acme, forged, oldest_policy=acme.log.governance.policy.digest) == "policy.too_old"
 
 
 def test_limit_the_previous_quorum_with_todays_witnesses_deceives_anybody() -> None:
-    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, FOUNDERS, "alice carol")
+    acme, forged = after_the_founders_left(), forged_bundle(FIRST, START, INITIAL_SIGNERS, "alice carol")
     today, padded = acme.log.governance, [Outcome(commit=read_file(forged, Bundle).entries[-1].digest)]
     status = forged_status(today, acme.now, "erin frank", padded)
     assert answer(acme, forged, status, root=today.root.digest) == VERIFIED
@@ -89,7 +89,7 @@ def test_limit_a_retired_root_deceives_who_never_heard_of_the_next() -> None:
     acme = after_the_founders_left()
     today = acme.log.governance
     theirs = FIRST.next(
-        FOUNDERS,
+        INITIAL_SIGNERS,
         history=today.policy.lineage,
         expires=acme.now + DAY,
         signers=FIRST.signers_with(signer("mallory", "engineering")),

@@ -11,17 +11,17 @@ import pytest
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.proofs.signatures.keys import PublicKey
 from tests.harness.documents import DAY, MINUTE, rule
-from tests.harness.example_org import FIRST, FOUNDERS, TWO, ExampleOrg
+from tests.harness.example_org import FIRST, INITIAL_SIGNERS, TWO, ExampleOrg
 from tests.harness.keys import key
 from tests.scenarios.fixtures import TEAM, VERIFIED, answer, team_of_three
 
 
 def test_witnesses_who_saw_a_veto_cosign_no_history_without_it() -> None:
     acme = ExampleOrg()
-    asked = acme.approve(acme.ask(), FOUNDERS)
+    asked = acme.approve(acme.submit_request(), INITIAL_SIGNERS)
     before = acme.log.fork()
     acme.reject(asked, "carol")
-    acme.look()
+    acme.run_witnesses()
 
     acme.log = before
     assert answer(acme, acme.commit(asked)) == "log.witnesses"
@@ -30,7 +30,7 @@ def test_witnesses_who_saw_a_veto_cosign_no_history_without_it() -> None:
 
 def test_a_policy_that_the_log_never_adopted_releases_nothing_there() -> None:
     acme = ExampleOrg()
-    acme.log.governance = FIRST.next(FOUNDERS, rules=(rule("release", TWO, "managers"),))
+    acme.log.governance = FIRST.next(INITIAL_SIGNERS, rules=(rule("release", TWO, "managers"),))
     assert answer(acme, acme.release("alice carol")) == "log.witnesses"
 
 
@@ -38,7 +38,7 @@ def test_an_entry_of_the_future_does_not_stop_the_log() -> None:
     acme = ExampleOrg()
     true = acme.log.fork()
     acme.log.write("note", acme.now + 9999 * DAY)
-    assert not any(acme.look())
+    assert not any(acme.run_witnesses())
 
     acme.log = true
     assert answer(acme, acme.release()) == VERIFIED
@@ -68,11 +68,11 @@ def test_an_outdated_witness_stops_rather_than_skip_a_revocation(monkeypatch: py
 def test_limit_witnesses_on_a_fork_hide_a_veto_until_a_true_status(threshold: int, heard: str) -> None:
     team = team_of_three(threshold)
     erin, sam, rae = team.witnesses
-    asked = team.approve(team.ask("erin"), TEAM)
+    asked = team.approve(team.submit_request("erin"), TEAM)
     true, hidden = team.log, team.log.fork()
     team.witnesses = [erin, sam]
     team.reject(asked, "sam")
-    team.look()
+    team.run_witnesses()
 
     team.log, team.witnesses = hidden, [erin, sam, rae]
     bundle = team.commit(asked)
@@ -86,7 +86,7 @@ def test_limit_the_coordinator_hides_a_revocation_for_thirty_days() -> None:
     acme = ExampleOrg()
     bundle, outcomes = acme.release(), acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
-    acme.look()
+    acme.run_witnesses()
     acme.release(action="revoke")
     for days, heard in (30, VERIFIED), (31, "status.stale"):
         acme.now = entry.at + days * DAY
@@ -97,8 +97,8 @@ def test_limit_the_coordinator_publishes_a_revocation_that_was_cancelled() -> No
     acme = ExampleOrg()
     bundle, outcomes = acme.release(), acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
-    asked = acme.approve(acme.ask(action="revoke"), FOUNDERS)
-    acme.look()
+    asked = acme.approve(acme.submit_request(action="revoke"), INITIAL_SIGNERS)
+    acme.run_witnesses()
     hidden = acme.log.fork()
     acme.reject(asked, "rita")
     assert answer(acme, bundle, acme.status()) == VERIFIED

@@ -60,11 +60,11 @@ def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
 @pytest.mark.parametrize(("stolen", "heard"), [("alice", "request.expired"), ("alice carol", VERIFIED)])
 def test_limit_a_threshold_of_stolen_witnesses_completes_an_expired_request(stolen: str, heard: str) -> None:
     acme = ExampleOrg()
-    asked = acme.approve(acme.ask(), "alice bob carol dan")
+    asked = acme.approve(acme.submit_request(), "alice bob carol dan")
     acme.log.commit(asked, acme.now)
     acme.log.cosign(stolen, acme.now)  # the dates are the thief's choice
     acme.now += 100 * DAY
-    assert all(acme.look())
+    assert all(acme.run_witnesses())
     assert answer(acme, acme.log.bundle(asked)) == heard
 
 

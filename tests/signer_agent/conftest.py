@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.agents import AgentFactory, open_laptops
+from tests.harness.agents import AgentFactory, open_agent_factory
 from tests.harness.cli_org import CliOrg
 
 
 @pytest.fixture
 def laptops(tmp_path: Path) -> Iterator[AgentFactory]:
-    with open_laptops(tmp_path) as opened:
+    with open_agent_factory(tmp_path) as opened:
         yield opened
 
 
@@ -24,5 +24,5 @@ def people(
     capsys: pytest.CaptureFixture[str],
 ) -> Iterator[CliOrg]:
     mark = request.node.get_closest_marker("policy")
-    with open_laptops(tmp_path, **(mark.kwargs if mark else {})) as laptops:
+    with open_agent_factory(tmp_path, **(mark.kwargs if mark else {})) as laptops:
         yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)

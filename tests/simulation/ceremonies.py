@@ -201,7 +201,7 @@ class HostileCeremony:
 
     def _show(self, log: UncheckedLog, probability: float = 1) -> None:
         for witness in self.story.some(self.witnesses, probability):
-            has_cosigned = witness.look(log, self.now)
+            has_cosigned = witness.check_and_cosign(log, self.now)
             self.story.tell(f"witness {witness.laptop} looks: {witness.error or 'cosigned'}")
             for index, entry in enumerate(log.entries if has_cosigned else ()):
                 sighting = ModelCosignature(self._event(entry), dated=entry.at, at=self.now)

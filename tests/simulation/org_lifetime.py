@@ -70,7 +70,7 @@ class OrgLifetime:
         """The acts that the present log knows."""
         self.snapshots: list[Snapshot] = []
         policy = replace(FIRST.policy, rules=RULES, **self._fields(self.era, "log.acme.example/0", []))
-        self.governance = {self.era: PolicyFixture.found(root_of(team), policy, " ".join(team))}
+        self.governance = {self.era: PolicyFixture.create_first(root_of(team), policy, " ".join(team))}
         self.log = UncheckedLog(self.governance[self.era], START)
         self.witness = HonestWitness("reader", self.governance[self.era].root.digest)
         self._tell(f"policy 0: {self.era.threshold} of {in_words(team)} must witness")
@@ -189,7 +189,7 @@ class OrgLifetime:
             written = UncheckedLog(new, self.now, inherited=self.outcomes(listed))
         else:
             (written := self.log.fork()).adopt(new, self.now)
-        is_cosigned = copy(self.witness).look(written.fork(), self.now)
+        is_cosigned = copy(self.witness).check_and_cosign(written.fork(), self.now)
         self._tell(
             f"a draft has seen the acts {numbers_of(draft.seen)}: {'adopted' if is_cosigned else 'refused'}"
         )
@@ -231,7 +231,9 @@ class OrgLifetime:
         )
 
     def _read_outcomes(self) -> tuple[Outcome, ...]:
-        assert self.witness.look(self.log.fork(), self.now), f"an honest log is refused: {self.witness.error}"
+        assert self.witness.check_and_cosign(self.log.fork(), self.now), (
+            f"an honest log is refused: {self.witness.error}"
+        )
         assert self.witness.ledger is not None
         return self.witness.ledger.outcomes
 

@@ -188,4 +188,4 @@ def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
         rules=(only_rule,),
         log=log(" ".join(settings.witnesses), settings.threshold),
     )
-    return PolicyFixture.found(root, policy, signed_by)
+    return PolicyFixture.create_first(root, policy, signed_by)

@@ -65,7 +65,7 @@ def test_a_server_that_drips_is_cut_off(start: bytes) -> None:
         get(f"http://{host}/", seconds=0.1)
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="fetching by https, for want of openssl")
+@pytest.mark.skipif(not shutil.which("openssl"), reason="fetching by https, for lack of openssl")
 def test_https_needs_a_certificate_that_this_machine_trusts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

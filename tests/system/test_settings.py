@@ -13,7 +13,7 @@ import pytest
 from coordinator.server.settings import in_directory, read_settings
 from quorumseal.addon_registry import COORDINATOR_TABLES
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.facts import PolicyError
+from quorumseal.governance.report_types import PolicyError
 from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.system.settings import require_known_tables
 from signer_agent.home.home import AgentHome, AgentSettings

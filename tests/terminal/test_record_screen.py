@@ -15,7 +15,7 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.summary_line import next_commands, verdict_line
 from quorumseal.terminal.times import duration_text
 from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES
 from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
 
 CAROL = Viewer(name="carol")
@@ -50,8 +50,8 @@ def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None
 
 def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
     org = OrgWithFindings()
-    asked = org.ask(notes=org.because("Faster start-up."))
-    org.approve(asked, "alice", notes=org.found(SCRIPT, BUILT, why="Our helper"))
+    asked = org.submit_request(notes=org.request_notes("Faster start-up."))
+    org.approve(asked, "alice", notes=org.decision_notes(SCRIPT, BUILT, why="Our helper"))
     address = Finding(
         code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
     )
@@ -90,7 +90,7 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 
 def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
     org = OrgWithFindings()
-    org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
     text = review(
         org, Finding(code=COLLEAGUE_WARNED, mark=Severity.CRITICAL, says="alice signed with warnings")
     )
@@ -98,13 +98,13 @@ def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning(
 
 
 def test_there_is_no_all_clear() -> None:
-    (org := OrgWithFindings()).ask()
+    (org := OrgWithFindings()).submit_request()
     assert review(org, BUILT).splitlines()[2] == "? Quorumseal does not assess whether the code is safe."
 
 
 def test_the_review_of_a_revocation_says_so_first() -> None:
     (org := OrgWithFindings()).release()
-    org.ask("rita", "revoke")
+    org.submit_request("rita", "revoke")
     text = review(org)
     assert text.startswith("○ The revocation of widget 1.0 is waiting for alice or bob, and for you or dan")
     assert "rita requested the permanent revocation of this release" in text
@@ -112,8 +112,8 @@ def test_the_review_of_a_revocation_says_so_first() -> None:
 
 def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     org = OrgWithFindings()
-    org.approve(org.approve(org.ask(), "alice", notes=org.found(SCRIPT)), "carol")
-    org.look()
+    org.approve(org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT)), "carol")
+    org.cosign_checkpoint()
     assert show(org) == dedent("""\
         ! widget 1.0 is approved with 1 warning, and its bundle is published.
 
@@ -150,7 +150,11 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
 def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> None:
     org = OrgWithFindings()
     lie = Finding(code="built", mark=Severity.PROVED, says=text, quotes=(text,) * 3)
-    org.approve(org.ask(notes=org.because(text)), "alice", notes=org.found(lie, SCRIPT, why=text))
+    org.approve(
+        org.submit_request(notes=org.request_notes(text)),
+        "alice",
+        notes=org.decision_notes(lie, SCRIPT, why=text),
+    )
     for screen in (review(org), show(org)):
         lines = screen.splitlines()
         assert all(line.isprintable() and line.count("│") <= 1 for line in lines)
@@ -167,7 +171,7 @@ def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> Non
         for severity in marks
         for number in range(10)
     ]
-    org.approve(org.ask(), "alice", notes=org.found(*found))
+    org.approve(org.submit_request(), "alice", notes=org.decision_notes(*found))
     text = show(org)
     assert [text.count(f"{sign} │ ") for sign in "✗!?·"] == [10, 10, 10, 4]
     assert "· 6 more informational findings" in text
@@ -213,31 +217,31 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
 
     org = OrgWithFindings()
-    first = org.ask()
+    first = org.submit_request()
     org.wait(HOUR)
     assert [suggested(name) for name in ("carol", "rita", None)] == [
         ["approve --home h"],
         ["remind --home h"],
         ["wait --home h"],
     ]
-    org.ask("bob")
+    org.submit_request("bob")
     assert f"approve --request {first.digest[7:19]} --home h" in suggested("carol")
-    org.approve(org.ask("rita", "break-glass", "2.0"))
+    org.approve(org.submit_request("rita", "break-glass", "2.0"))
     assert (suggested("dan", "2.0"), suggested("rita", "2.0")) == (
         ["reject --reason TEXT --home h"],
         ["wait --home h"],
     )
     org.wait(HOUR)
-    org.look()
+    org.cosign_checkpoint()
     assert suggested("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
     org = OrgWithFindings()
     org.release()
-    org.approve(org.ask("rita", "hold"), "alice")
-    org.approve(org.ask(version="10.0"), "alice", notes=org.found(SCRIPT))
-    org.reject(org.ask(version="2.0"), "dan")
+    org.approve(org.submit_request("rita", "hold"), "alice")
+    org.approve(org.submit_request(version="10.0"), "alice", notes=org.decision_notes(SCRIPT))
+    org.reject(org.submit_request(version="2.0"), "dan")
     records = [org.record(version) for version in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ! widget@1.0   still valid; bundle published
@@ -257,15 +261,17 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
 
 
 def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
-    (org := OrgWithFindings()).ask()
+    (org := OrgWithFindings()).submit_request()
     line = verdict_line(org.record(), CAROL)[1]
     assert line == "widget 1.0 is waiting for alice or bob, and for you or dan. The deadline is in 3 days."
     org = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
-    org.ask()
+    org.submit_request()
     assert "waiting for engineering and security (you can approve)." in verdict_line(org.record(), CAROL)[1]
 
 
 def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
-    org = OrgWithFindings(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
-    org.approve(org.ask(), "alice carol bob/phone", notes=org.found(SCRIPT))
+    org = OrgWithFindings(
+        rules=(rule("release", (need("engineering", 2), need("security")), REQUESTER_ROLES),)
+    )
+    org.approve(org.submit_request(), "alice carol bob/phone", notes=org.decision_notes(SCRIPT))
     assert "Findings signed by you and alice\n" in show(org)

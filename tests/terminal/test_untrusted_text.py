@@ -186,7 +186,7 @@ def test_two_texts_are_never_shown_alike(text: str) -> None:
     assert back == text
 
 
-@pytest.mark.skipif(not shutil.which("bash"), reason="quoting of names, for want of bash")
+@pytest.mark.skipif(not shutil.which("bash"), reason="quoting of names, for lack of bash")
 def test_a_name_is_one_printable_word_that_a_shell_reads_back() -> None:
     names = [
         "widget.tar.gz",

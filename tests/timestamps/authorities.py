@@ -21,7 +21,7 @@ from quorumseal_addons.timestamps import der
 from tests.harness.web import QuietHandler, http_server
 
 openssl_needed = pytest.mark.skipif(
-    shutil.which("openssl") is None, reason="not compared with openssl, for want of it"
+    shutil.which("openssl") is None, reason="not compared with openssl, for lack of it"
 )
 TST_INFO = "1.2.840.113549.1.9.16.1.4"
 SHA256_ALGORITHM = bytes.fromhex("300d06096086480165030402010500")

@@ -46,7 +46,7 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         bundle_writer.start()
         host = CoordinatorHost(served.writer, bundle_writer, settings)
         (service,) = start_services(["quorumseal_addons.timestamps.service"], host, stop)
-        asked = served.approve(served.ask())
+        asked = served.approve(served.submit_request())
         served.witness()
         eventually(bundle_writer.obstacles)
         published = host.published(asked.digest)

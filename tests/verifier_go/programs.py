@@ -22,7 +22,7 @@ class Programs:
 def run(*words: str | Path, **environment: str) -> str:
     """Return what a command prints in the Go module. Fail if it fails, and skip if there is no Go."""
     if shutil.which("go") is None:
-        pytest.skip("the Go verifier, for want of Go")
+        pytest.skip("the Go verifier, for lack of Go")
     done = subprocess.run(
         words,
         cwd=PROJECT / "verifier_go",

@@ -14,10 +14,10 @@ from google.protobuf.message import Message
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.attachments import Attachment
 from quorumseal.wire import grpc_client
-from quorumseal.wire.channels import MAX_ANSWER_BYTES
 from quorumseal.wire.errors import ERROR_TRAILER, write_error
 from quorumseal.wire.grpc_client import connect, fetch_certificate
 from quorumseal.wire.invitations import certificate_fingerprint
+from quorumseal.wire.rpc_failover import MAX_ANSWER_BYTES
 from quorumseal.wire.transport import CoordinatorTimeBudget, Transport
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually

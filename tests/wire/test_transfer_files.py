@@ -22,7 +22,7 @@ from quorumseal.wire.transfer_files import (
 )
 from quorumseal.wire.transport import LogPage
 from tests.harness.documents import sign
-from tests.harness.in_memory_org import ROOT, founding
+from tests.harness.in_memory_org import ROOT, first_proposal
 from tests.harness.keys import secret
 
 
@@ -48,7 +48,7 @@ ITEMS: list[Item] = [
         origin="log", start=1, entries=(b"\xff", b""), frontier=leaves("a"), checkpoint=b"c", is_last=True
     ),
     Attachment(data=b"\n"),
-    founding(),
+    first_proposal(),
     SignedItem(envelope=sign(ROOT, "alice")),
     SignedItem(envelope=sign(ROOT, "alice"), is_enrollment=True),
     CosignedCheckpoint(note=b"note"),

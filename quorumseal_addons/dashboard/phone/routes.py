@@ -44,7 +44,7 @@ from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.state import LogState, get_ceremony_state
 from quorumseal.rules.statements import find_decided_request
 from quorumseal.rules.validity import Validity, validity_of
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
 

@@ -16,7 +16,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import LoggedPolicy, all_policies
 from quorumseal.rules.state import LogState
-from quorumseal_addons.dashboard.views.audit_notes import AuditNote
+from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote
 
 MAX_CHANGES: Final = 50
 

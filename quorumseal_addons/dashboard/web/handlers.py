@@ -20,7 +20,7 @@ from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.dashboard.rendering import PageLayout, render
 from quorumseal_addons.dashboard.settings import DashboardSettings
-from quorumseal_addons.dashboard.views.audit_notes import AuditNote, note_exceptions
+from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote, note_exceptions
 from quorumseal_addons.dashboard.views.organization import OrganizationView, note_policies
 from quorumseal_addons.dashboard.views.release import ReleaseView
 from quorumseal_addons.dashboard.views.release_list import ReleaseRow, add_up, row_of, waiting_rows

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the contents of a release with those of the previous release.
 
-``release`` pairs each artifact with its counterpart in the previous release. ``sandboxed_reader`` then reads
-both into an ``inventory``, which describes the files inside an artifact, and runs the rules in ``changes`` on
-the two inventories. ``registry_images`` reads and compares container images that must first be downloaded.
+``release_comparison`` pairs each artifact with its counterpart in the previous release. ``sandboxed_reader``
+then reads both into an ``inventory``, which describes the files inside an artifact, and runs the rules in
+``changes`` on the two inventories. ``registry_images`` reads and compares container images that must first be
+downloaded.
 
 ``inventory_storage`` serializes an inventory, so that it can leave the sandbox and be stored in a cache. With
 the cache, a later review does not need the files of the previous release. ``source_files`` compares an

@@ -25,7 +25,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
-from quorumseal.rules.images import RequestedImage, images_in
+from quorumseal.rules.artifact_kinds import RequestedImage, images_in
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import ImageReference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository

@@ -14,7 +14,7 @@ from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
-from quorumseal_addons.inspect.contents.release import match_artifacts
+from quorumseal_addons.inspect.contents.release_comparison import match_artifacts
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, read_source_files
 from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package

@@ -18,7 +18,7 @@ from quorumseal_addons.inspect.evidence.json_reader import (
     read_digest,
     read_documents,
 )
-from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import OTHER_DIGEST, EvidenceKind, EvidenceReport
 
 _STATEMENT: Final = "https://in-toto.io/Statement/"
 _STATEMENT_TYPE: Final = "application/vnd.in-toto+json"

@@ -19,7 +19,7 @@ from quorumseal.addon_api.inspectors import Baseline, InspectionInput
 from quorumseal.frozen import Frozen, replace
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
-from quorumseal_addons.inspect.evidence.report import (
+from quorumseal_addons.inspect.evidence.report_model import (
     OTHER_DIGEST,
     EvidenceFile,
     EvidenceKind,

@@ -81,7 +81,7 @@ def _read_claims(
     """Return the findings about the reports, and the names of signed files and of packages with scripts."""
     from quorumseal_addons.inspect.evidence.checks import find_claims
     from quorumseal_addons.inspect.evidence.files import read_evidence
-    from quorumseal_addons.inspect.evidence.report import EvidenceKind, list_reports
+    from quorumseal_addons.inspect.evidence.report_model import EvidenceKind, list_reports
 
     def read() -> bytes:
         now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))

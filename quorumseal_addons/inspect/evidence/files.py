@@ -9,7 +9,7 @@ from quorumseal_addons.inspect.evidence.attestations import list_attestations, r
 from quorumseal_addons.inspect.evidence.format_detection import UNSUPPORTED_REPORT
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from quorumseal_addons.inspect.evidence.junit import read_junit
-from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import EvidenceFile, EvidenceKind, EvidenceReport
 
 MAX_REPORTS: Final = 64
 """The most reports that one file of attestations may contain."""

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError
-from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import EvidenceKind, EvidenceReport
 from quorumseal_addons.inspect.evidence.sbom import read_cyclonedx, read_npm_lock, read_spdx
 from quorumseal_addons.inspect.evidence.vulnerability_scans import (
     read_grype,

@@ -6,7 +6,7 @@ from xml.parsers import expat
 
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError, read_time
-from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import EvidenceKind, EvidenceReport
 
 _MAX_DEPTH: Final = 50
 _ROOTS: Final = ("testsuites", "testsuite")

@@ -29,7 +29,7 @@ from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.inspect.evidence.attestations import describe_ref, list_attestations, read_attestation
 from quorumseal_addons.inspect.evidence.checks import Artifacts
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
-from quorumseal_addons.inspect.evidence.report import EvidenceKind
+from quorumseal_addons.inspect.evidence.report_model import EvidenceKind
 from quorumseal_addons.inspect.findings import critical, warning
 
 if TYPE_CHECKING:

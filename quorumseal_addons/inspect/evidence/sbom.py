@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, find_digest, read_digest
-from quorumseal_addons.inspect.evidence.report import (
+from quorumseal_addons.inspect.evidence.report_model import (
     OTHER_DIGEST,
     EvidenceKind,
     EvidenceReport,

@@ -8,9 +8,9 @@ which moves the same key to a new set of holders.
 
 The coordinator relays all messages, which ``protocol`` defines, and never sees a secret. The coordinator's
 ``key_manager`` reaches the agents through ``long_polling``, and uses ``orchestration`` to create a key,
-reshare it, or sign with it. In each agent, ``service`` polls for requests, and ``holder`` checks them against
-the agent's own replica of the log before it responds. ``resharing`` determines which holders the policy
-requires.
+reshare it, or sign with it. In each agent, ``holder_service`` polls for requests, and ``holder`` checks them
+against the agent's own replica of the log before it responds. ``resharing`` determines which holders the
+policy requires.
 
 Users create a key through ``creation``, and agree to a change of holders through ``reshare_command``.
 """

@@ -28,7 +28,7 @@ from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState, find_witnessed_status
 from quorumseal.rules.validity import Validity, validity_of
 from quorumseal.system.files import read_bytes, remove_file, replace_file
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
 from quorumseal_addons.release_key.threshold.dkg import (

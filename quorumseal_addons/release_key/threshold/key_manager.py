@@ -19,7 +19,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,
     Participant,

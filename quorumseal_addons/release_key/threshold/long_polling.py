@@ -16,7 +16,7 @@ from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.policy_text.formatting import all_of
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.threshold.dkg import Participant
 from quorumseal_addons.release_key.threshold.frost import read_commitment
 from quorumseal_addons.release_key.threshold.protocol import (

@@ -12,7 +12,7 @@ from tests.harness.web import page, serving
 
 def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     """Create acme, where a push by alice requests a release. Return the address for --as-job."""
-    team.found()
+    team.create_organization()
     line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
     how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
     joined = team.run(OPERATOR, f"join {line} {how} --json")
@@ -20,15 +20,15 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     team.sign_proposal("bob")
     policy = team.run("alice", "policy show --toml").out
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
-    (team.machine("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
+    (team.computer("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write('\n[ci]\njob_key = "pipelines/signing.key"\n')
     team.stop()
     team.serve()
     team.run("bob", "list")  # A restarted coordinator writes only after a member confirms its clock.
-    return team.run(OPERATOR, "doctor", ends=None).text.partition("--as-job ")[2].split()[0]
+    return team.run(OPERATOR, "doctor", exit_code=None).text.partition("--as-job ")[2].split()[0]
 
 
 def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:
@@ -50,6 +50,6 @@ def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes
                 "ACTIONS_ID_TOKEN_REQUEST_TOKEN": "runner",
             }
         try:
-            return team.run("runner", line, ends=None)
+            return team.run("runner", line, exit_code=None)
         finally:
             team.environment = {}

@@ -21,7 +21,7 @@ from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, request, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
-from tests.harness.operator_cli import DIRECTORY, set_up_founded, settings
+from tests.harness.operator_cli import DIRECTORY, set_up_with_log, settings
 from tests.harness.process_org import ProcessOrg
 
 UNREACHABLE: Final = "coordinator.unreachable"
@@ -35,13 +35,13 @@ class CoordinatorCluster:
         machines = ["one"] if database.startswith("sqlite") else ["one", "two"]
         self.addresses = {machine: self._reserve_address() for machine in machines}
         self.processes: dict[str, subprocess.Popen[str]] = {}
-        with chdir(team.machine("operator")):
-            self.org = set_up_founded(f"--database {database}")
+        with chdir(team.computer("operator")):
+            self.org = set_up_with_log(f"--database {database}")
             self._certificate = settings().tls_certificate.read_bytes()
             for machine, address in self.addresses.items():
-                copy = shutil.copytree(DIRECTORY, team.machine(machine) / DIRECTORY)
+                copy = shutil.copytree(DIRECTORY, team.computer(machine) / DIRECTORY)
                 change_setting(DataDirectory(path=copy), "listen", address)
-        self._laptops = AgentFactory(team.machine("laptops"), stack)
+        self._laptops = AgentFactory(team.computer("laptops"), stack)
         self._laptops.link.org = self.org
 
     def _reserve_address(self) -> str:
@@ -56,7 +56,7 @@ class CoordinatorCluster:
             self.processes[machine] = self.team.serve(machine)
 
     def running_log(self, machine: str) -> str:
-        return (self.team.machine(machine) / "coordinator.log").read_text()
+        return (self.team.computer(machine) / "coordinator.log").read_text()
 
     def link(self, who: str, machine: str = "", *, patience: float = 10) -> Transport:
         """Return a transport to one server, or to whichever server is active."""

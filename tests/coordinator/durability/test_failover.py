@@ -22,7 +22,7 @@ from quorumseal.frozen import replace
 from tests.harness.cluster import Cluster, running_cluster, running_pooler
 from tests.harness.database_org import DatabaseOrg, eventually, refuses
 from tests.harness.keys import key
-from tests.harness.operator_cli import DIRECTORY, set_up_founded, settings, type_in
+from tests.harness.operator_cli import DIRECTORY, run_operator_command, set_up_with_log, settings
 
 pytestmark = pytest.mark.slow
 CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -122,7 +122,7 @@ def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
         eventually(lambda: cluster.query(stored) == "t")  # noqa: B023
         fail_over(cluster, replicated.writer)
         with refuses("log.restored", "alice"):
-            replicated.ask(version=version)
+            replicated.submit_request(version=version)
         for name in ("alice", "bob", "carol"):
             replicated.writer.record_witness_position(key(f"{name}/witness").id, None, replicated.state.size)
         replicated.release(version)
@@ -139,11 +139,11 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
     cluster.recover_to(backup)
     wait_until_it_serves(replicated.writer)
     with refuses("log.rewound", "it has 2 entries, but .* has seen 8"):
-        replicated.ask(version="2.0")
+        replicated.submit_request(version="2.0")
     # The next coordinator has no high-water mark, so it can learn of the loss only from the database.
     replicated.restart(has_mark=False)
     with refuses("log.rewound", "a coordinator has seen 8"):
-        replicated.ask(version="2.0")
+        replicated.submit_request(version="2.0")
 
 
 def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_its_restored_mark(
@@ -157,7 +157,7 @@ def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_
     replicated.mark.write_bytes(mark)
     replicated.restart()
     with refuses("log.restored"):
-        replicated.ask(version="2.0")
+        replicated.submit_request(version="2.0")
 
 
 def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
@@ -285,7 +285,7 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
     db_org.release()
     db_org.stop()
     cluster.recover_to(backup)
-    set_up_founded()
+    set_up_with_log()
     own = replace(settings(), database=cluster.url, high_water_mark=db_org.mark)
 
     with refuses("log.rewound"), running(own):
@@ -304,7 +304,7 @@ def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
     cluster.restore_dump()
     replicated.restart(has_mark=False)
     with refuses("log.restored"):
-        replicated.ask(version="2.0")
+        replicated.submit_request(version="2.0")
 
 
 @on_postgresql
@@ -333,7 +333,7 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
     eventually(lambda: "a coordinator has seen 8" in str(find_rollback(uninformed.storage, None)))
     replicated.writer = uninformed
     with refuses("log.rewound", "a coordinator has seen 8"):
-        replicated.ask(version="2.0")
+        replicated.submit_request(version="2.0")
     with refuses("log.rewound"):
         StatusSigner(uninformed).find_status()
 
@@ -358,7 +358,7 @@ def test_a_writer_whose_lock_is_gone_cannot_write_before_it_notices(
         )
     assert db_org.writer.is_serving
     with refuses("coordinator.standby"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
 
 
 @contextmanager
@@ -418,7 +418,7 @@ def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_u
 
 
 def test_a_former_writer_stops_reporting_its_last_failure_to_publish(postgresql_url: str) -> None:
-    set_up_founded(f"--database {postgresql_url}")
+    set_up_with_log(f"--database {postgresql_url}")
     (DIRECTORY / "published").write_text("A file is in the directory's place.")
     with running(settings()) as coordinator, running_writers(postgresql_url, 1) as (standby,):
         eventually(lambda: coordinator.health().faults)
@@ -428,40 +428,40 @@ def test_a_former_writer_stops_reporting_its_last_failure_to_publish(postgresql_
 
 
 def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
-    set_up_founded(f"--database {postgresql_url}")
+    set_up_with_log(f"--database {postgresql_url}")
     with psycopg.connect(postgresql_url) as blocker:
         blocker.execute("SELECT pg_advisory_xact_lock(%s)", [WRITER_LOCK])
         with running(settings()) as coordinator:
-            assert "No coordinator is active" in type_in("doctor", ends=3).text
+            assert "No coordinator is active" in run_operator_command("doctor", exit_code=3).text
             blocker.rollback()
             eventually(lambda: coordinator.writer.is_serving)
-            type_in("doctor")
+            run_operator_command("doctor")
 
 
 def test_doctor_judges_the_replication_that_it_can_see(cluster: Cluster) -> None:
-    set_up_founded(f"--database {cluster.url}")
+    set_up_with_log(f"--database {cluster.url}")
     with running(settings()):
-        assert "PostgreSQL replicates asynchronously" in type_in("doctor").text
+        assert "PostgreSQL replicates asynchronously" in run_operator_command("doctor").text
         cluster.replicate_synchronously()
-        assert "PostgreSQL replicates synchronously" in type_in("doctor").text
+        assert "PostgreSQL replicates synchronously" in run_operator_command("doctor").text
         cluster.stop_replica()
-        assert "none is connected" in type_in("doctor", ends=3).text
+        assert "none is connected" in run_operator_command("doctor", exit_code=3).text
 
 
 def test_doctor_fails_if_commits_wait_for_another_replica_than_the_connected_one(cluster: Cluster) -> None:
-    set_up_founded(f"--database {cluster.url}")
+    set_up_with_log(f"--database {cluster.url}")
     with running(settings()):
         cluster.query("ALTER SYSTEM SET synchronous_standby_names = 'another'")
         cluster.query("SELECT pg_reload_conf()")
-        assert "none is connected" in type_in("doctor", ends=3).text
+        assert "none is connected" in run_operator_command("doctor", exit_code=3).text
         cluster.replicate_synchronously()
 
 
 def test_a_server_that_hides_its_timeline_is_served_with_a_warning(cluster: Cluster) -> None:
     cluster.query("CREATE USER limited; GRANT CREATE ON SCHEMA public TO limited")
     cluster.query("REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC")
-    set_up_founded(f"--database {cluster.url.replace('quorumseal@', 'limited@')}")
+    set_up_with_log(f"--database {cluster.url.replace('quorumseal@', 'limited@')}")
     with running(settings()):
-        shown = type_in("doctor").text
+        shown = run_operator_command("doctor").text
     assert "hides its timeline" in shown
     assert "replicates asynchronously" in shown

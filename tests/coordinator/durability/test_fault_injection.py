@@ -77,7 +77,7 @@ class Load:
 
 def kill(site: CoordinatorCluster, _: Load) -> None:
     site.processes[writer := site.find_writer()].kill()
-    site.team.finish(site.processes[writer], ends=-signal.SIGKILL)
+    site.team.finish(site.processes[writer], exit_code=-signal.SIGKILL)
     site.start(writer)
 
 

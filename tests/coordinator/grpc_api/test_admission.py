@@ -16,12 +16,12 @@ from coordinator.grpc_api.servicer import MAX_STATEMENT_BYTES
 from coordinator.process.limits import Limits
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE, write_envelope
+from quorumseal.wire.protobuf_conversion import MAX_WAIT_SECONDS, SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.coordinator.grpc_api.test_dispatch import open_silent_calls
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.grpc_org import GrpcOrg, ask_raw, enrollment_of, error_of, token_of
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, enrollment_of, error_of, token_of
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import secret
 
@@ -43,13 +43,13 @@ def wait_for_log(served: GrpcOrg) -> bytes:
 def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
     message = wire.StartRequest(statement=statement).SerializeToString()
-    assert error_of(ask_raw, served, "Start", message).code == "limit.size"
+    assert error_of(call_raw_rpc, served, "Start", message).code == "limit.size"
     assert not served.state.open_ceremonies
 
 
 def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
     message = wire.GetPublishedRequest(request="\0").SerializeToString()
-    assert error_of(ask_raw, served, "GetPublished", message).code == "format.malformed"
+    assert error_of(call_raw_rpc, served, "GetPublished", message).code == "format.malformed"
 
 
 @pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, float("nan")])
@@ -58,7 +58,7 @@ def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
 ) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
     message = wire.CallAddOnRequest(add_on="echo", wait_seconds=seconds).SerializeToString()
-    assert error_of(ask_raw, served, "CallAddOn", message).code == "message.malformed"
+    assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
     handler.assert_not_called()
 
 
@@ -75,13 +75,13 @@ def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, met
         "Start": wire.StartRequest(statement=write_envelope(sign(org.draft("dan"), "dan"))),
         "Cosign": wire.CosignRequest(note=org.cosignature("alice")),
     }
-    assert error_of(ask_raw, without_log, method, messages[method].SerializeToString()).code == code
+    assert error_of(call_raw_rpc, without_log, method, messages[method].SerializeToString()).code == code
     assert without_log.writer.head is None
 
 
 def test_no_job_is_admitted_before_the_founding(without_log: GrpcOrg) -> None:
     admit = without_log.job_admission = AsyncMock()
-    assert error_of(ask_raw, without_log, "StartForJob", b"").code == "job.closed"
+    assert error_of(call_raw_rpc, without_log, "StartForJob", b"").code == "job.closed"
     admit.assert_not_called()
 
 
@@ -90,7 +90,7 @@ def test_a_job_whose_version_is_too_old_is_not_admitted(
 ) -> None:
     admit = served.job_admission = AsyncMock()
     monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
-    assert error_of(ask_raw, served, "StartForJob", b"").code == "caller.version"
+    assert error_of(call_raw_rpc, served, "StartForJob", b"").code == "caller.version"
     admit.assert_not_called()
 
 
@@ -98,23 +98,23 @@ def test_all_members_together_cannot_exceed_the_limit_on_calls(tmp_path: Path) -
     with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
         silent = [open_silent_calls(served, 1, token_of(name)) for name in ("alice", "bob")]
         eventually(lambda: served.api.calls_in_progress == len(silent))
-        assert error_of(ask_raw, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
+        assert error_of(call_raw_rpc, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
 
 
 @pytest.mark.parametrize("name", ["dan", "carol"], ids=["signer", "root member"])
 def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: GrpcOrg, name: str) -> None:
     served.block(name, "alice")
     with ThreadPoolExecutor() as pool:
-        answer = pool.submit(ask_raw, served, "ReadLog", wait_for_log(served), token_of(name))
+        answer = pool.submit(call_raw_rpc, served, "ReadLog", wait_for_log(served), token_of(name))
         eventually(lambda: served.api._servicer.pages._waiting)
         served.block(name, "bob")  # This entry completes the block, and it also wakes the call.
         assert error_of(answer.result).code == "caller.unknown"
 
 
 def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: GrpcOrg) -> None:
-    assert ask_raw(served, "GetPolicy", b"")
+    assert call_raw_rpc(served, "GetPolicy", b"")
     served.writer.close()
-    assert error_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.standby"
+    assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "coordinator.standby"
 
 
 @pytest.mark.slow
@@ -126,7 +126,7 @@ def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
     wait_for_add_on = wire.CallAddOnRequest(add_on="silent", wait_seconds=MAX_WAIT_SECONDS)
     message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
     with ThreadPoolExecutor() as pool:
-        answer = pool.submit(ask_raw, served, method, message)
+        answer = pool.submit(call_raw_rpc, served, method, message)
         eventually(lambda: served.api.calls_in_progress)
         served.writer.close()
         assert error_of(answer.result).code == "coordinator.standby"
@@ -140,7 +140,7 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
         GrpcOrg(str(tmp_path / "database"), auth_failure_seconds=600) as served,
         ThreadPoolExecutor() as pool,
     ):
-        answer = pool.submit(ask_raw, served, "GetPolicy", b"", token_of("erin"))
+        answer = pool.submit(call_raw_rpc, served, "GetPolicy", b"", token_of("erin"))
         eventually(lambda: served.api._dispatcher._delayed)
         served.api.close()
         assert error_of(answer.result).code == "coordinator.closing"

@@ -8,19 +8,21 @@ import pytest
 
 from coordinator.grpc_api.callers import Authenticator, network_of
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
-from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, now, token_of
+from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, now, token_of
 from tests.harness.keys import key, secret
 from tests.kernel.results import OK, answer
 
 
 @pytest.mark.slow
 def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
-    codes = {method: error_of(ask_raw, served, method, b"", ()).code for method in METHODS}
+    codes = {method: error_of(call_raw_rpc, served, method, b"", ()).code for method in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
     token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
     others = [method for method in METHODS if method not in ("GetInvitation", "Enroll", "StartForJob")]
-    assert {error_of(ask_raw, served, other, b"", token).code for other in others} == {"caller.not_allowed"}
-    assert error_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
+    assert {error_of(call_raw_rpc, served, other, b"", token).code for other in others} == {
+        "caller.not_allowed"
+    }
+    assert error_of(call_raw_rpc, served, "StartForJob", b"", token).code == "job.closed"
 
 
 def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
@@ -37,7 +39,7 @@ def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: G
         (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
         (token_of("dan") * 2, "caller.token"),
     ]
-    errors = [error_of(ask_raw, served, "GetPolicy", b"", token) for token, _ in cases]
+    errors = [error_of(call_raw_rpc, served, "GetPolicy", b"", token) for token, _ in cases]
     assert [error.code for error in errors] == [code for _, code in cases]
     assert {error.facts["status"] for error in errors} == {"UNAUTHENTICATED"}
 
@@ -87,5 +89,5 @@ def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
     heard = list[str]()
     monkeypatch.setattr(served.writer, "record_witness_position", lambda witness, *_: heard.append(witness))
     for name in "alice", "carol":
-        ask_raw(served, "ReadLog", b"", token_of(name))
+        call_raw_rpc(served, "ReadLog", b"", token_of(name))
     assert heard == [key("alice/witness").id]

@@ -18,11 +18,11 @@ from coordinator.grpc_api.servicer import MAX_MESSAGE_BYTES
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import Evidence
-from quorumseal.wire.messages import SERVICE, write_envelope
+from quorumseal.wire.protobuf_conversion import SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, token_of
+from tests.harness.grpc_org import METHODS, GrpcOrg, call_raw_rpc, error_of, token_of
 
 
 def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
@@ -61,7 +61,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
 )
 def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: Any, code: str) -> None:
     data = message if isinstance(message, bytes) else message.SerializeToString()
-    assert error_of(ask_raw, served, method, data).code == code
+    assert error_of(call_raw_rpc, served, method, data).code == code
 
 
 @pytest.mark.slow
@@ -81,7 +81,7 @@ def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served
         damaged = bytearray(whole)
         damaged[chance.randrange(len(whole))] ^= chance.randrange(1, 256)
         try:
-            ask_raw(served, method, bytes(damaged))
+            call_raw_rpc(served, method, bytes(damaged))
         except QuorumsealError as error:
             assert error.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
     assert served.state.size == size
@@ -92,7 +92,10 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
 ) -> None:
     caplog.set_level(logging.INFO)
     error_of(
-        ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
+        call_raw_rpc,
+        served,
+        "GetAttachment",
+        wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString(),
     )
     error_of(served.link("mallory").get_pending)
     assert [record.getMessage() for record in caplog.records] == ["Rejected an RPC."]
@@ -107,8 +110,8 @@ def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path:
     with GrpcOrg(str(tmp_path / "database"), calls=16 * 6) as served:
         silent = open_silent_calls(served, 6, token_of("dan"))
         eventually(lambda: served.api.calls_in_progress == 6)
-        assert error_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
-        served.approve(served.ask())
+        assert error_of(call_raw_rpc, served, "GetPolicy", b"").code == "coordinator.busy"
+        served.approve(served.submit_request())
         for silent_call in silent:
             silent_call.cancel()
         eventually(lambda: served.api.calls_in_progress == 0)
@@ -128,7 +131,7 @@ def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) 
         for _ in range(5):
             strangers.extend(open_silent_calls(served, 8, ()))
             eventually(lambda: sum(not stranger.done() for stranger in strangers) == 8)
-        served.approve(served.ask())
+        served.approve(served.submit_request())
         assert sum(not stranger.done() for stranger in strangers) == 8, "those wait for their error"
 
 

@@ -6,7 +6,7 @@ from google.protobuf.descriptor import Descriptor
 from quorumseal.frozen import Frozen, visible_field_names
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of
 
 
 def shape_of_value(kind: Any) -> object:
@@ -27,20 +27,20 @@ def test_the_message_has_the_fields_that_json_prints() -> None:
 
 def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> None:
     asked = wire.GetRecordRequest(product="widget", version="1.0").SerializeToString()
-    assert error_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
-    served.approve(served.ask(), "alice")
-    record = wire.GetRecordResponse.FromString(ask_raw(served, "GetRecord", asked)).record
+    assert error_of(call_raw_rpc, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
+    served.approve(served.submit_request(), "alice")
+    record = wire.GetRecordResponse.FromString(call_raw_rpc(served, "GetRecord", asked)).record
     seats = [([one.who for one in role.signed], [*role.awaits]) for role in record.requests[0].seats]
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 
 def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> None:
     for version in "123":
-        served.ask(version)
+        served.submit_request(version)
     pages, token = list[list[str]](), ""
     while not pages or token:
         asked = wire.ListRecordsRequest(page_size=2, page_token=token).SerializeToString()
-        answer = wire.ListRecordsResponse.FromString(ask_raw(served, "ListRecords", asked))
+        answer = wire.ListRecordsResponse.FromString(call_raw_rpc(served, "ListRecords", asked))
         pages.append([record.version for record in answer.records])
         token = answer.next_page_token
     assert pages == [["3", "2"], ["1"]]

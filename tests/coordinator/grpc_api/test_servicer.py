@@ -12,11 +12,11 @@ from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES, SALT_BYTES, Attachment
 from quorumseal.rules.notes import DecisionNotes, Evidence
-from quorumseal.wire.messages import read_envelope
+from quorumseal.wire.protobuf_conversion import read_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.documents import names, sign
-from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of, now
+from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of, now
 
 
 def attached(size: int, filling: bytes = b"x") -> Attachment:
@@ -32,7 +32,7 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
 
 def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
-        asked, dan = served.approve(served.ask()), served.link("dan")
+        asked, dan = served.approve(served.submit_request()), served.link("dan")
         assert error_of(dan.get_published, asked.digest).code == "status.missing"
         served.witness()
         published = dan.get_published(asked.digest)
@@ -51,8 +51,8 @@ def test_a_statement_may_come_again_and_by_a_colleague(served: GrpcOrg) -> None:
 
 
 def test_a_error_of_the_rules_arrives_with_its_facts(served: GrpcOrg) -> None:
-    served.ask()
-    error = error_of(served.ask)
+    served.submit_request()
+    error = error_of(served.submit_request)
     assert (error.code, error.facts) == ("request.open_exists", {"release": "widget@1.0"})
 
 
@@ -121,7 +121,7 @@ def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: GrpcOrg) -> 
         pages = [pool.submit(transport.read_log, origin, size, wait_seconds=60) for transport in links]
         eventually(lambda: served.api.calls_in_progress == len(links))
         assert threading.active_count() <= threads + len(links)
-        served.ask()
+        served.submit_request()
         assert [len(future.result(30).entries) for future in pages] == [1] * len(links)
 
 
@@ -131,13 +131,13 @@ def test_a_reader_who_is_ahead_learns_it_without_waiting(served: GrpcOrg) -> Non
 
 
 def test_the_policy_comes_with_its_roots(served: GrpcOrg) -> None:
-    answer = wire.GetPolicyResponse.FromString(ask_raw(served, "GetPolicy", b""))
+    answer = wire.GetPolicyResponse.FromString(call_raw_rpc(served, "GetPolicy", b""))
     assert (*map(read_envelope, answer.roots),) == served.state.signed.roots
     assert read_envelope(answer.policy) == served.state.signed.policy
 
 
 def test_a_newer_agents_veto_arrives_with_its_reason(served: GrpcOrg) -> None:
-    request, reason, transport = served.ask(), attached(100), served.link("carol")
+    request, reason, transport = served.submit_request(), attached(100), served.link("carol")
     notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}
     veto = Rejection(
         signer="carol", signed_at=now(), request=request.digest, roles=names("security"), notes=notes

@@ -46,7 +46,7 @@ def restore(db_org: DatabaseOrg, backup: Path) -> None:
 
 def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
     with refuses("log.restored"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     for name in ("alice", "bob", "carol"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, size)
 
@@ -54,7 +54,7 @@ def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
     replica = roll_back(db_org, in_place=True)
     with refuses("log.rewound", "it has 2 entries, but the high-water mark has seen 8"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     assert "coordinator restore" in db_org.writer.obstacles()[0].command
     assert find_rollback(db_org.writer.storage, db_org.mark) is not None
     import_log(db_org.writer.storage, replica, at=db_org.now)
@@ -75,7 +75,7 @@ def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db
         db_org.writer.cosign(db_org.checkpoint()).result()
     db_org.restart()
     with refuses("log.rewound"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     import_log(db_org.writer.storage, replica, at=db_org.now)
     hear_every_witness(db_org, 8)
     db_org.release("2.0")
@@ -94,7 +94,7 @@ def test_a_second_history_ends_a_log_and_the_next_one_goes_on(db_org: DatabaseOr
     with refuses("log.rewound", "two histories"):
         db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result()
     with refuses("log.rewound"):
-        db_org.ask()
+        db_org.submit_request()
     db_org.change(log=witnessed_log(origin="log.acme.example/2"))
     assert not db_org.writer.obstacles()
     db_org.release()
@@ -119,9 +119,9 @@ def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_mor
     db_org.writer.record_witness_position(key("carol/witness").id, None, 0)
     db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 8)
     with refuses("log.restored", "alice"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     db_org.writer.record_witness_position(key("alice/witness").id, ORIGIN, 2)
-    db_org.ask(version="2.0")
+    db_org.submit_request(version="2.0")
     db_org.mark.unlink()
     db_org.restart()
     assert not db_org.writer.obstacles()
@@ -135,7 +135,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "carol"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
 
 
 def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg, tmp_path: Path) -> None:
@@ -143,16 +143,16 @@ def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg,
     for name in ("alice", "bob"):
         db_org.writer.record_witness_position(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "connected: carol"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     db_org.restart()
     with refuses("log.restored", "connected: carol"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     write_backup(db_org.database, tmp_path / "second", "acme")
     db_org.stop()
     restore(db_org, tmp_path / "second")
     db_org.restart()
     with refuses("log.restored", "connected: alice, bob, and carol"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
 
 
 def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
@@ -166,7 +166,7 @@ def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
     db_org.mark.write_bytes(copy)
     db_org.restart()
     with refuses("log.restored"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
@@ -180,7 +180,7 @@ def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(db_org: Databa
     db_org.mark.unlink()
     db_org.mark.mkdir()
     with refuses("coordinator.cannot_write", "high-water mark"):
-        db_org.ask()
+        db_org.submit_request()
     db_org.check_stored()
     db_org.mark.rmdir()
     eventually(lambda: db_org.head.state.open_ceremonies)

@@ -169,7 +169,7 @@ def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_
         eventually(lambda: served.api.calls_in_progress)
         withdraw_erin(served)
         eventually(lambda: not may_call(served, "erin"))
-        served.ask()
+        served.submit_request()
         assert error_of(page.result).code == "caller.unknown"
 
 

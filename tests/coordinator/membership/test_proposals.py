@@ -21,7 +21,7 @@ from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.wire.transport import Transport
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
-from tests.harness.in_memory_org import ROOT, founding, proposal_of, witnessed_log
+from tests.harness.in_memory_org import ROOT, first_proposal, proposal_of, witnessed_log
 from tests.harness.keys import key, secret
 
 
@@ -43,7 +43,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
             assert name == "alice" or kept(transport) == []
             served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (first,) = transport.get_pending().proposals
-        assert error_of(transport.put_proposal, founding(at=now())).code == "proposal.stale"
+        assert error_of(transport.put_proposal, first_proposal(at=now())).code == "proposal.stale"
         assert error_of(transport.get_attachments, [key("log").id]).code == "coordinator.not_founded"
 
         # carol loses her key before she has signed.
@@ -116,7 +116,7 @@ def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(
 
 
 def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: GrpcOrg) -> None:
-    transport, _, proposal = served.link("dan"), served.ask(), served.propose()
+    transport, _, proposal = served.link("dan"), served.submit_request(), served.propose()
     served.api._membership.close()  # The call itself must adopt the policy, without the background thread.
     transport.put_proposal(proposal)
     assert (served.state.policy.digest, kept(transport)) == (proposal.policy.digest, [])

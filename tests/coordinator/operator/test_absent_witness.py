@@ -12,7 +12,14 @@ import pytest
 from coordinator.server.coordinator import running
 from tests.harness.database_org import eventually, refuses
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.harness.operator_cli import DIRECTORY, copy_log, set_up_founded, settings, type_in, vouch_for
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    copy_log,
+    mark_database_as_unmoved,
+    run_operator_command,
+    set_up_with_log,
+    settings,
+)
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
@@ -22,17 +29,17 @@ WITHOUT_ANYONE = "--without alice --without bob --without carol"
 
 def restore_while_carol_is_away(team: ProcessOrg) -> None:
     """Lose the database, and restore everything except a request that only carol has seen."""
-    team.found().run(OPERATOR, "coordinator backup monday.backup")
+    team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
     team.run("alice", "list")
     team.run("carol", f"request widget@1.1 {team.build('1.1')} --yes")
     team.stop()
-    (team.machine(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
+    (team.computer(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
     team.run(OPERATOR, f"coordinator restore monday.backup {team.carry_log('alice', OPERATOR)}")
     team.serve()
     for name in ("alice", "bob"):
         team.run(name, "list")
-    refused = team.run("alice", f"request widget@1.2 {team.build('1.2')} --yes", ends=None)
+    refused = team.run("alice", f"request widget@1.2 {team.build('1.2')} --yes", exit_code=None)
     assert "is waiting for its witnesses" in refused.text
 
 
@@ -50,7 +57,7 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
     team.serve()
     for name in ("alice", "bob"):
         team.run(name, f"join {invitations[name]} --yes")
-    team.run("carol", "list", ends=None)
+    team.run("carol", "list", exit_code=None)
     team.release("2.0")
     team.publish("widget@2.0")
     assert team.verify("2.0").exit == 0
@@ -59,7 +66,8 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
 def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning(team: ProcessOrg) -> None:
     restore_while_carol_is_away(team)
     assert (
-        team.run(OPERATOR, "coordinator restore --no-status --without bob", ends=2).code == "usage.arguments"
+        team.run(OPERATOR, "coordinator restore --no-status --without bob", exit_code=2).code
+        == "usage.arguments"
     )
     shown = team.run(OPERATOR, "coordinator restore --no-status --without carol").text
     assert "the coordinator stops writing when that witness returns" in shown
@@ -67,35 +75,41 @@ def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning
 
 
 def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_mark_knows() -> None:
-    org = set_up_founded()
-    type_in("coordinator backup before")
+    org = set_up_with_log()
+    run_operator_command("coordinator backup before")
     org.release("2.0")
-    type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
-    vouch_for(settings().database)
+    run_operator_command(f"coordinator restore {copy_log(org, 'after.transfer')}")
+    mark_database_as_unmoved(settings().database)
     with running(settings()) as coordinator:
         eventually(lambda: coordinator.health().is_serving)
     shutil.rmtree(STATUS.parent, ignore_errors=True)
 
-    refused = type_in("coordinator restore before", ends=3)
+    refused = run_operator_command("coordinator restore before", exit_code=3)
 
     assert "high-water mark" in refused.text
     assert "--new-log" in refused.text
-    assert "must be submitted again" in type_in("coordinator restore --new-log --no-status").text
+    assert "must be submitted again" in run_operator_command("coordinator restore --new-log --no-status").text
 
 
 def test_a_witness_is_left_out_of_one_wait_only() -> None:
-    set_up_founded()
-    type_in("coordinator backup first")
-    assert type_in("coordinator restore first --no-status --without carol --json").json["awaited"] == [
+    set_up_with_log()
+    run_operator_command("coordinator backup first")
+    assert run_operator_command("coordinator restore first --no-status --without carol --json").json[
+        "awaited"
+    ] == [
         "alice",
         "bob",
     ]
-    type_in("coordinator backup second")
-    assert type_in("coordinator restore second --json").json["awaited"] == ["alice", "bob", "carol"]
+    run_operator_command("coordinator backup second")
+    assert run_operator_command("coordinator restore second --json").json["awaited"] == [
+        "alice",
+        "bob",
+        "carol",
+    ]
 
 
 def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: ProcessOrg) -> None:
-    team.found().run(OPERATOR, "coordinator backup monday.backup")
+    team.create_organization().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
     team.run("alice", "key block carol --reason stolen --yes")
     [join] = re.findall("quorumseal (join .*)", team.run("bob", "key block carol --yes").out)
@@ -105,8 +119,8 @@ def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(
     team.sign_proposal("bob")
     team.run("alice", "list")
     team.stop()
-    (team.machine(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
-    shutil.rmtree(team.machine(OPERATOR) / STATUS.parent, ignore_errors=True)
+    (team.computer(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
+    shutil.rmtree(team.computer(OPERATOR) / STATUS.parent, ignore_errors=True)
     team.run(OPERATOR, "coordinator restore monday.backup")
     team.serve()
 
@@ -127,21 +141,21 @@ def revoke(org: InMemoryOrg) -> None:
 def release(org: InMemoryOrg) -> None:
     org.release("2.0")
     org.wait(timedelta(hours=2))
-    org.look()
+    org.cosign_checkpoint()
 
 
 def change_policy(org: InMemoryOrg) -> None:
     org.change()
-    org.look()
+    org.cosign_checkpoint()
 
 
 def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
     """Publish a decision, and keep a backup from before the decision and a log export from after it."""
-    org = set_up_founded()
-    type_in("coordinator backup before")
+    org = set_up_with_log()
+    run_operator_command("coordinator backup before")
     decide(org)
-    type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
-    vouch_for(settings().database)
+    run_operator_command(f"coordinator restore {copy_log(org, 'after.transfer')}")
+    mark_database_as_unmoved(settings().database)
     with running(settings()):
         eventually(STATUS.exists)
     settings().high_water_mark.unlink()
@@ -157,92 +171,107 @@ def test_a_database_that_lacks_something_published_is_refused(
 ) -> None:
     publish_and_lose(decide)
     before = settings()
-    refused = type_in(f"coordinator restore before {choice}", ends=3)
+    refused = run_operator_command(f"coordinator restore before {choice}", exit_code=3)
     assert refused.code == "backup.behind_status"
     assert f"contains {lost} that the database does not have" in refused.text
     assert settings() == before
-    assert type_in("coordinator restore after.transfer --json").json["awaited"] == ["alice", "bob", "carol"]
-    type_in(f"coordinator restore {choice}")
+    assert run_operator_command("coordinator restore after.transfer --json").json["awaited"] == [
+        "alice",
+        "bob",
+        "carol",
+    ]
+    run_operator_command(f"coordinator restore {choice}")
 
 
 def test_a_downloaded_status_file_is_compared_when_the_whole_directory_is_lost() -> None:
     publish_and_lose(revoke)
     STATUS.rename("status.json")
     shutil.rmtree(DIRECTORY)
-    assert type_in("coordinator restore before status.json --new-log", ends=3).code == "backup.behind_status"
+    assert (
+        run_operator_command("coordinator restore before status.json --new-log", exit_code=3).code
+        == "backup.behind_status"
+    )
     assert not DIRECTORY.exists()
-    assert "could go unnoticed" in type_in("coordinator restore before --new-log --no-status").text
+    assert (
+        "could go unnoticed" in run_operator_command("coordinator restore before --new-log --no-status").text
+    )
 
 
 @pytest.mark.parametrize("choice", ["--new-log", WITHOUT_ANYONE])
 def test_giving_up_on_a_witness_needs_a_named_status_file_before_anything_changes(choice: str) -> None:
-    set_up_founded()
-    type_in("coordinator backup first")
-    type_in("coordinator restore first")
+    set_up_with_log()
+    run_operator_command("coordinator backup first")
+    run_operator_command("coordinator restore first")
     before = settings()
 
-    refused = type_in(f"coordinator restore {choice}", ends=2)
+    refused = run_operator_command(f"coordinator restore {choice}", exit_code=2)
 
     assert f"quorumseal coordinator restore status.json {choice}" in refused.err
     assert settings() == before
-    assert type_in("coordinator restore --json").json["awaited"] == ["alice", "bob", "carol"]
+    assert run_operator_command("coordinator restore --json").json["awaited"] == ["alice", "bob", "carol"]
 
 
 def lose_a_revocation_behind_a_stale_status_file() -> None:
     """Leave the operator with the true status.json, and with stale.json, which lacks the revocation."""
-    org = set_up_founded()
-    type_in("coordinator backup before")
+    org = set_up_with_log()
+    run_operator_command("coordinator backup before")
     for name in ("stale.json", "status.json"):
         with running(settings()):
             eventually(STATUS.exists)
         STATUS.rename(name)
         if name == "stale.json":
             revoke(org)
-            type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
-            vouch_for(settings().database)
+            run_operator_command(f"coordinator restore {copy_log(org, 'after.transfer')}")
+            mark_database_as_unmoved(settings().database)
     settings().high_water_mark.unlink()
 
 
 def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_back() -> None:
     lose_a_revocation_behind_a_stale_status_file()
-    type_in(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
+    run_operator_command(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
     with running(settings()) as coordinator:
         eventually(lambda: not coordinator.writer.obstacles())
-        assert type_in("coordinator restore status.json", ends=3).code == "backup.behind_status"
+        assert (
+            run_operator_command("coordinator restore status.json", exit_code=3).code
+            == "backup.behind_status"
+        )
         eventually(coordinator.writer.find_reason_not_to_sign)
 
     # Neither a restart nor an older status file clears the error.
-    assert type_in("coordinator restore stale.json", ends=3).code == "backup.behind_status"
+    assert run_operator_command("coordinator restore stale.json", exit_code=3).code == "backup.behind_status"
     with refuses("log.rewound"), running(settings()):
         pass
-    assert "a published status file contains" in type_in("doctor", ends=3).text
+    assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
 
-    type_in(f"coordinator restore after.transfer status.json {WITHOUT_ANYONE}")
+    run_operator_command(f"coordinator restore after.transfer status.json {WITHOUT_ANYONE}")
     with running(settings()) as coordinator:
         eventually(lambda: not coordinator.writer.obstacles())
 
 
 def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() -> None:
     lose_a_revocation_behind_a_stale_status_file()
-    type_in(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
+    run_operator_command(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
     Path("junk.json").write_text("{}")
     assert (
-        type_in("coordinator restore junk.json absent.json status.json", ends=3).code
+        run_operator_command("coordinator restore junk.json absent.json status.json", exit_code=3).code
         == "backup.behind_status"
     )
-    assert "a published status file contains" in type_in("doctor", ends=3).text
+    assert "a published status file contains" in run_operator_command("doctor", exit_code=3).text
 
 
 def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
     lose_a_revocation_behind_a_stale_status_file()
-    type_in("coordinator restore before stale.json --new-log")
-    assert "a new log is waiting" in type_in("doctor", ends=3).text
+    run_operator_command("coordinator restore before stale.json --new-log")
+    assert "a new log is waiting" in run_operator_command("doctor", exit_code=3).text
 
-    assert type_in("coordinator restore status.json --new-log", ends=3).code == "backup.behind_status"
-    assert "a new log is waiting" not in type_in("doctor", ends=3).text
+    assert (
+        run_operator_command("coordinator restore status.json --new-log", exit_code=3).code
+        == "backup.behind_status"
+    )
+    assert "a new log is waiting" not in run_operator_command("doctor", exit_code=3).text
 
-    assert "could go unnoticed" in type_in("coordinator restore --new-log --no-status").text
-    shown = type_in("doctor", ends=3).text
+    assert "could go unnoticed" in run_operator_command("coordinator restore --new-log --no-status").text
+    shown = run_operator_command("doctor", exit_code=3).text
     assert "quorumseal join" in shown
     assert "a published status file contains" not in shown
 
@@ -250,11 +279,14 @@ def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
 def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
     publish_and_lose(revoke)
     STATUS.write_bytes(STATUS.read_bytes()[:-9])
-    assert type_in(f"coordinator restore before {STATUS} {WITHOUT_ANYONE}", ends=3).code == "backup.unusable"
+    assert (
+        run_operator_command(f"coordinator restore before {STATUS} {WITHOUT_ANYONE}", exit_code=3).code
+        == "backup.unusable"
+    )
 
 
 @pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])
 def test_a_new_directory_or_database_needs_a_file(words: str) -> None:
-    set_up_founded()
-    assert type_in(f"coordinator restore {words}", ends=2).code == "usage.arguments"
+    set_up_with_log()
+    assert run_operator_command(f"coordinator restore {words}", exit_code=2).code == "usage.arguments"
     assert not Path("empty").exists()

@@ -11,15 +11,15 @@ from tests.harness.operator_cli import (
     DIRECTORY,
     add_setting,
     copy_log,
+    run_operator_command,
     set_up,
-    set_up_founded,
+    set_up_with_log,
     settings,
-    type_in,
 )
 
 
 def complaints(*, ends: int) -> list[str]:
-    found = type_in("doctor --json", ends=ends).json
+    found = run_operator_command("doctor --json", exit_code=ends).json
     assert found["healthy"] == (ends == 0)
     return [
         result["says"]
@@ -30,12 +30,12 @@ def complaints(*, ends: int) -> list[str]:
 
 @pytest.mark.slow
 def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
-    set_up_founded()
+    set_up_with_log()
     with running(settings()):
-        assert complaints(ends=0) == []
-    assert complaints(ends=3) == ["The coordinator is not running"]
+        assert complaints(exit_code=0) == []
+    assert complaints(exit_code=3) == ["The coordinator is not running"]
     Path(DIRECTORY).rename("elsewhere")
-    assert type_in("doctor --data-dir elsewhere", ends=3).out.endswith(
+    assert run_operator_command("doctor --data-dir elsewhere", exit_code=3).out.endswith(
         "coordinator run --data-dir elsewhere\n"
     )
 
@@ -56,48 +56,53 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
 def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> None:
     set_up()
     mishap()
-    assert sum(says in complaint for complaint in complaints(ends=3)) == 1
+    assert sum(says in complaint for complaint in complaints(exit_code=3)) == 1
 
 
 def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
-    assert "coordinator restore FILE" in type_in("doctor", ends=3).out.splitlines()[-1]
+    assert "coordinator restore FILE" in run_operator_command("doctor", exit_code=3).out.splitlines()[-1]
 
 
 def test_unreadable_settings_are_a_fault() -> None:
-    org = set_up_founded()
+    org = set_up_with_log()
     org.change_by_newer_version()
-    type_in(f"coordinator restore {copy_log(org, 'newer.transfer')}")
-    assert sum("cannot read the policy's settings" in says for says in complaints(ends=3)) == 1
+    run_operator_command(f"coordinator restore {copy_log(org, 'newer.transfer')}")
+    assert sum("cannot read the policy's settings" in says for says in complaints(exit_code=3)) == 1
 
 
 def test_another_program_on_its_port_is_named() -> None:
     with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
-        assert "Address already in use" in complaints(ends=3)[-2]
+        assert "Address already in use" in complaints(exit_code=3)[-2]
 
 
 @pytest.mark.slow
 def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
-    set_up_founded()
+    set_up_with_log()
     change_setting(settings().directory, "address", "127.0.0.1:1")
     with running(settings()):
-        assert complaints(ends=0) == ["127.0.0.1:1 is not reachable from this computer: Connection refused"]
+        assert complaints(exit_code=0) == [
+            "127.0.0.1:1 is not reachable from this computer: Connection refused"
+        ]
 
 
 def test_the_advice_before_a_command_ends_in_one_colon() -> None:
     set_up()
     (DIRECTORY / "coordinator.db").unlink()
-    assert "::" not in type_in("doctor", ends=3).out
+    assert "::" not in run_operator_command("doctor", exit_code=3).out
 
 
 def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
-    set_up_founded()
-    type_in("coordinator rotate-key")
-    assert "This coordinator does not have the proposed log key" not in complaints(ends=3)
+    set_up_with_log()
+    run_operator_command("coordinator rotate-key")
+    assert "This coordinator does not have the proposed log key" not in complaints(exit_code=3)
     change_setting(settings().directory, "log_key", "log.key")
-    assert "This coordinator does not have the proposed log key" in complaints(ends=3)
+    assert "This coordinator does not have the proposed log key" in complaints(exit_code=3)
 
 
 def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
-    assert f"No agent or coordinator was found in {DIRECTORY} or " in type_in("doctor", ends=2).text
+    assert (
+        f"No agent or coordinator was found in {DIRECTORY} or "
+        in run_operator_command("doctor", exit_code=2).text
+    )

@@ -6,7 +6,14 @@ from pathlib import Path
 import pytest
 
 from quorumseal.wire.invitations import certificate_fingerprint, read_invitation
-from tests.harness.operator_cli import DIRECTORY, THREE, set_up, set_up_founded, settings, type_in
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    THREE,
+    run_operator_command,
+    set_up,
+    set_up_with_log,
+    settings,
+)
 
 INIT = f"coordinator init acme {THREE}"
 
@@ -16,7 +23,7 @@ def files() -> dict[Path, bytes]:
 
 
 def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
-    shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
+    shown = run_operator_command(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
     invited = [
         read_invitation(invitation_text)
         for invitation_text in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)
@@ -43,7 +50,7 @@ def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinato
 def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_there(
     options: str, address: str, listen: str
 ) -> None:
-    shown = type_in(f"{INIT} {options}").text
+    shown = run_operator_command(f"{INIT} {options}").text
     assert (settings().address, settings().listen) == (address, listen)
     assert ("only from this computer" in shown) == address.startswith(("127.", "localhost"))
 
@@ -76,7 +83,7 @@ def test_only_its_owner_can_read_the_directory() -> None:
     ],
 )
 def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> None:
-    refused = type_in(line, ends=None)
+    refused = run_operator_command(line, exit_code=None)
     assert refused.exit in (2, 3)
     assert says in refused.text
     assert "hunter2" not in refused.text
@@ -85,47 +92,60 @@ def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> Non
 
 def test_a_directory_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
     Path("notes.txt").write_text("mine")
-    type_in(f"{INIT} --data-dir . --database postgresql://acme@127.0.0.1:1/acme", ends=3)
+    run_operator_command(f"{INIT} --data-dir . --database postgresql://acme@127.0.0.1:1/acme", exit_code=3)
     assert files() == {Path("notes.txt"): b"mine"}
 
 
 def test_nothing_is_overwritten() -> None:
     set_up()
     before = files()
-    assert type_in(INIT, ends=2).code == "usage.exists"
+    assert run_operator_command(INIT, exit_code=2).code == "usage.exists"
     (DIRECTORY / "coordinator.toml").unlink()
-    assert type_in(INIT, ends=2).code == "usage.exists"
+    assert run_operator_command(INIT, exit_code=2).code == "usage.exists"
     assert files().items() < before.items()
     assert len(files()) == len(before) - 1
 
 
 def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> None:
     set_up(f"--database {database_url}")
-    assert type_in(f"{INIT} --database {database_url} --data-dir second", ends=2).code == "usage.exists"
+    assert (
+        run_operator_command(f"{INIT} --database {database_url} --data-dir second", exit_code=2).code
+        == "usage.exists"
+    )
     assert os.listdir() == [DIRECTORY.name]  # noqa: PTH208
 
 
 def test_a_policy_file_names_the_founders_and_must_be_this_organizations() -> None:
     set_up()
     Path("own.toml").write_text((DIRECTORY / "policy.toml").read_text().replace("carol", "dan"))
-    assert "is for acme" in type_in("coordinator init other --policy own.toml --data-dir b", ends=2).text
-    invited = type_in("coordinator init acme --policy own.toml --data-dir b --json").json["invitations"]
+    assert (
+        "is for acme"
+        in run_operator_command("coordinator init other --policy own.toml --data-dir b", exit_code=2).text
+    )
+    invited = run_operator_command("coordinator init acme --policy own.toml --data-dir b --json").json[
+        "invitations"
+    ]
     assert list(invited) == ["alice", "bob", "dan"]
 
 
 def test_before_the_founding_only_those_in_the_directories_policy_file_are_invited_to_sign() -> None:
     set_up()
-    refused = type_in(f"coordinator invite dan --data-dir {DIRECTORY}", ends=2)
+    refused = run_operator_command(f"coordinator invite dan --data-dir {DIRECTORY}", exit_code=2)
     assert refused.err.endswith(f"quorumseal coordinator invite dan --data-dir {DIRECTORY}\n")
-    type_in("coordinator invite alice --auditor", ends=2)
-    type_in("coordinator invite ada --auditor")
+    run_operator_command("coordinator invite alice --auditor", exit_code=2)
+    run_operator_command("coordinator invite ada --auditor")
     policy = DIRECTORY / "policy.toml"
     policy.write_text(policy.read_text().replace("carol", "dan"))
-    assert read_invitation(type_in("coordinator invite dan --json").json["invitation"]).name == "dan"
+    assert (
+        read_invitation(run_operator_command("coordinator invite dan --json").json["invitation"]).name
+        == "dan"
+    )
 
 
 def test_only_an_invitation_that_stands_can_be_withdrawn() -> None:
-    set_up_founded()
-    type_in("coordinator invite erin")
-    type_in("coordinator invite erin --withdraw")
-    assert type_in("coordinator invite erin --withdraw", ends=3).code == "invitation.unknown"
+    set_up_with_log()
+    run_operator_command("coordinator invite erin")
+    run_operator_command("coordinator invite erin --withdraw")
+    assert (
+        run_operator_command("coordinator invite erin --withdraw", exit_code=3).code == "invitation.unknown"
+    )

@@ -27,7 +27,7 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
 
 @pytest.mark.slow
 def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: ProcessOrg) -> None:
-    directory = team.found().machine(OPERATOR) / DIRECTORY
+    directory = team.create_organization().computer(OPERATOR) / DIRECTORY
     team.run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
     team.stop()
@@ -36,7 +36,7 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
             shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
     assert team.run(OPERATOR, "coordinator restore monday.backup --json").json["waits"]
     team.serve()
-    assert "restored or moved" in team.run(OPERATOR, "doctor", ends=3).text
+    assert "restored or moved" in team.run(OPERATOR, "doctor", exit_code=3).text
     team.run(OPERATOR, f"coordinator restore {team.carry_log('carol', OPERATOR)}")
     for name in ("alice", "bob", "carol"):
         team.run(name, "list")
@@ -72,13 +72,13 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     team.run(OPERATOR, "coordinator backup move.backup")
     team.run(OPERATOR, f"coordinator restore move.backup --database {postgresql_url}")
     settings = (
-        shutil.copytree(team.machine(OPERATOR) / DIRECTORY, team.machine("standby") / DIRECTORY)
+        shutil.copytree(team.computer(OPERATOR) / DIRECTORY, team.computer("standby") / DIRECTORY)
         / "coordinator.toml"
     )
     settings.write_text(settings.read_text().replace(f'listen = "{first}"', f'listen = "{second}"'))
     serving = team.serve()
     team.serve("standby")
-    shown = team.run("standby", "doctor", ends=3).text
+    shown = team.run("standby", "doctor", exit_code=3).text
     assert "The coordinator is on standby" in shown
     assert "these witnesses have not connected: alice and bob" in shown
     serving.kill()
@@ -92,10 +92,12 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     team: ProcessOrg,
 ) -> None:
     set_up()
-    team.found(policy=(DIRECTORY / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))
+    team.create_organization(
+        policy=(DIRECTORY / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"')
+    )
     team.release("1.0")
     team.stop()
-    shutil.rmtree(team.machine(OPERATOR))
+    shutil.rmtree(team.computer(OPERATOR))
 
     copies = " ".join(team.carry_log(name, "new") for name in ("alice", "bob", "carol"))
     shown = team.run(
@@ -106,8 +108,8 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
         team.run(name, f"{line} --yes")
     team.run("alice", f"break-glass widget@1.1 {team.build('1.1')} --reason 'Fixes a hole' --yes")
     team.run("bob", "approve widget@1.1 --yes")
-    team.run("alice", "wait widget@1.1", ends=None)
+    team.run("alice", "wait widget@1.1", exit_code=None)
     for version, options in (("1.1", "--allow-break-glass"), ("1.0", "")):
         team.publish(f"widget@{version}")
         assert team.verify(version, options).exit == 0
-    assert (team.machine("new") / DIRECTORY / "published/widget@1.0.quorumseal.json").exists()
+    assert (team.computer("new") / DIRECTORY / "published/widget@1.0.quorumseal.json").exists()

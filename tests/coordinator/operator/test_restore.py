@@ -18,10 +18,10 @@ from tests.harness.operator_cli import (
     THREE,
     copy_log,
     org_of_yesterday,
+    run_operator_command,
     set_up,
-    set_up_founded,
+    set_up_with_log,
     settings,
-    type_in,
 )
 
 DATABASE = DIRECTORY / "coordinator.db"
@@ -34,7 +34,7 @@ def go_on_without_the_database(org: InMemoryOrg) -> None:
 
 
 def entries() -> int:
-    return int(type_in("coordinator backup . --json").json["entries"])
+    return int(run_operator_command("coordinator backup . --json").json["entries"])
 
 
 def execute(statement: str) -> None:
@@ -43,12 +43,12 @@ def execute(statement: str) -> None:
 
 
 def take_database_of(organisation: str) -> None:
-    type_in(f"coordinator init {organisation} {THREE} --data-dir other")
+    run_operator_command(f"coordinator init {organisation} {THREE} --data-dir other")
     Path("other/coordinator.db").replace(DATABASE)
 
 
 def take_another_key(_: InMemoryOrg) -> None:
-    type_in(f"coordinator init acme {THREE} --data-dir other")
+    run_operator_command(f"coordinator init acme {THREE} --data-dir other")
     Path("other/log.key").replace(DIRECTORY / "log.key")
 
 
@@ -67,7 +67,7 @@ def take_another_key(_: InMemoryOrg) -> None:
 def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
     mishap: Callable[[InMemoryOrg], None], code: str, helps: str
 ) -> None:
-    mishap(set_up_founded())
+    mishap(set_up_with_log())
     with pytest.raises(UserFacingError) as refused, running(settings()):
         pass
     assert refused.value.code == code
@@ -76,47 +76,51 @@ def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_h
 
 
 def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
-    org = set_up_founded(f"--database {database_url}")
-    type_in("coordinator backup monday")
+    org = set_up_with_log(f"--database {database_url}")
+    run_operator_command("coordinator backup monday")
     go_on_without_the_database(org)
-    assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
-    assert type_in("coordinator restore first.transfer", ends=3).code == "log.rewound"
-    restored = type_in(f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json").json
+    assert run_operator_command("coordinator restore monday", exit_code=3).code == "log.rewound"
+    assert run_operator_command("coordinator restore first.transfer", exit_code=3).code == "log.rewound"
+    restored = run_operator_command(
+        f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json"
+    ).json
     assert (restored["entries"], restored["waits"]) == (org.state.size, True)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", ["backup", "first.transfer"])
 def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
-    size = set_up_founded().state.size
-    type_in("coordinator backup backup")
-    type_in(f"coordinator restore {file} --database {postgresql_url}")
+    size = set_up_with_log().state.size
+    run_operator_command("coordinator backup backup")
+    run_operator_command(f"coordinator restore {file} --database {postgresql_url}")
     assert settings().database == postgresql_url
-    type_in("coordinator backup back")
-    type_in("coordinator restore back --database again.db")
+    run_operator_command("coordinator backup back")
+    run_operator_command("coordinator restore back --database again.db")
     assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
 
 
 @pytest.mark.slow
 def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresql_url: str) -> None:
-    set_up_founded(f"--database {postgresql_url}")
+    set_up_with_log(f"--database {postgresql_url}")
     with closing(Storage(postgresql_url, "acme")) as former:
         assert find_rollback(former, None) is None
-        type_in("coordinator restore first.transfer --database new.db")
+        run_operator_command("coordinator restore first.transfer --database new.db")
         assert "restored or moved" in str(find_rollback(former, None))
 
 
 def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "psycopg", None)
-    refused = type_in(
-        f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", ends=2
+    refused = run_operator_command(
+        f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", exit_code=2
     )
     assert "pipx install --force" in refused.err
 
 
 def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
     set_up()
-    refused = type_in(f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", ends=3)
+    refused = run_operator_command(
+        f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", exit_code=3
+    )
     assert (refused.code, entries()) == ("coordinator.log_key", 0)
 
 
@@ -125,11 +129,11 @@ def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> N
     "words", ["backup", "first.transfer --database new.db", "first.transfer --new-log --no-status"]
 )
 def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) -> None:
-    set_up_founded()
+    set_up_with_log()
     before = settings()
     with running(before):
-        type_in("coordinator backup backup")
-        assert type_in(f"coordinator restore {words}", ends=3).code == "coordinator.running"
+        run_operator_command("coordinator backup backup")
+        assert run_operator_command(f"coordinator restore {words}", exit_code=3).code == "coordinator.running"
     assert settings() == before
 
 
@@ -149,11 +153,11 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
     ],
 )
 def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
-    size = set_up_founded().state.size
-    type_in(f"coordinator init other {THREE} --data-dir other")
-    type_in("coordinator backup others --data-dir other")
+    size = set_up_with_log().state.size
+    run_operator_command(f"coordinator init other {THREE} --data-dir other")
+    run_operator_command("coordinator backup others --data-dir other")
     Path("cut").write_bytes(Path("first.transfer").read_bytes()[:-3])
-    assert f"[{code}]" in type_in(f"coordinator restore {words}", ends=None).err
+    assert f"[{code}]" in run_operator_command(f"coordinator restore {words}", exit_code=None).err
     assert (entries(), Path("empty").exists()) == (size, False)
 
 
@@ -161,25 +165,29 @@ def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
 @pytest.mark.parametrize("is_directory_left", [True, False])
 def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory_left: bool) -> None:
     if is_directory_left:
-        go_on_without_the_database(set_up_founded())
+        go_on_without_the_database(set_up_with_log())
         (DIRECTORY / "log.key").unlink()
     else:
         copy_log(org_of_yesterday(), "first.transfer")
     place = "" if is_directory_left else "--listen 127.0.0.1:0"
-    lines = type_in(f"coordinator restore first.transfer --new-log --no-status {place} --json").json[
-        "invitations"
-    ]
+    lines = run_operator_command(
+        f"coordinator restore first.transfer --new-log --no-status {place} --json"
+    ).json["invitations"]
     assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving
         assert (
-            "The proposal for a new log is waiting for alice, bob, or carol" in type_in("doctor", ends=3).text
+            "The proposal for a new log is waiting for alice, bob, or carol"
+            in run_operator_command("doctor", exit_code=3).text
         )
 
 
 def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
-    org = set_up_founded()
+    org = set_up_with_log()
     monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         (DIRECTORY / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
-        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(org, 'log.transfer')}").text
+        assert (
+            "quorumseal doctor"
+            in run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}").text
+        )

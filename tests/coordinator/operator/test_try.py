@@ -10,14 +10,14 @@ from zipfile import ZipFile
 import pytest
 
 from coordinator.operator.try_command import name_release
-from tests.harness.operator_cli import type_in
+from tests.harness.operator_cli import run_operator_command
 from tests.harness.process_org import ProcessOrg
 
 
 @pytest.fixture
 def temporary(team: ProcessOrg) -> Path:
-    team.environment["TMPDIR"] = str(team.machine("tmp"))
-    return team.machine("tmp")
+    team.environment["TMPDIR"] = str(team.computer("tmp"))
+    return team.computer("tmp")
 
 
 def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
@@ -29,7 +29,7 @@ def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
 def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_or_process(
     team: ProcessOrg, temporary: Path
 ) -> None:
-    with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # The inspectors open this file.
+    with ZipFile(team.computer("you") / "my tool-2.1.zip", "w") as archive:  # The inspectors open this file.
         archive.writestr("tool.txt", "a build")
     process = team.spawn("you", "try 'my tool-2.1.zip'", stdin=subprocess.DEVNULL, start_new_session=True)
     output = team.finish(process).out
@@ -39,7 +39,7 @@ def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_
     left = {path.name for path in temporary.glob("*/*")}
     assert left == {"my-tool@2.1.quorumseal.json", "status.json", "trust.json"}
     assert "is my-tool 2.1" in team.run("elsewhere", verify).text
-    team.run("elsewhere", verify.removesuffix("--allow-demo"), ends=3)
+    team.run("elsewhere", verify.removesuffix("--allow-demo"), exit_code=3)
 
 
 @pytest.mark.slow
@@ -53,7 +53,7 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: P
         while piece := terminal.read(1 << 16):
             if (shown := shown + piece).endswith(b"press Enter to cancel: "):
                 asked += terminal.write(b"yes\n") > 0
-    assert (team.finish(process, ends=None).exit, asked) == (0, 3), shown.decode()
+    assert (team.finish(process, exit_code=None).exit, asked) == (0, 3), shown.decode()
     assert len([*temporary.glob("*/widget@1.0.quorumseal.json")]) == 1
 
 
@@ -63,13 +63,13 @@ def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: ProcessOrg
     assert process.stdout is not None
     assert any("join" in line for line in process.stdout)
     process.send_signal(signal.SIGHUP)
-    team.finish(process, ends=130)
+    team.finish(process, exit_code=130)
     assert_no_process_is_left(process)
     assert [*temporary.iterdir()] == []
 
 
 def test_a_missing_file_is_refused() -> None:
-    assert type_in("try missing", ends=2).code == "usage.file"
+    assert run_operator_command("try missing", exit_code=2).code == "usage.file"
 
 
 @pytest.mark.parametrize(

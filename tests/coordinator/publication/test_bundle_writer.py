@@ -50,12 +50,12 @@ def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_pa
     with publishing(db_org, tmp_path / "web") as bundle_writer:
         with refuses("status.missing"):
             bundle_writer.get_published(None)
-        db_org.look()
+        db_org.cosign_checkpoint()
         for version in ("1.0", "2.0"):
-            asked = db_org.approve(db_org.ask(version=version))
+            asked = db_org.approve(db_org.submit_request(version=version))
             with refuses("release.unwitnessed"):
                 bundle_writer.get_published(asked.digest)
-            db_org.look()
+            db_org.cosign_checkpoint()
             published = bundle_writer.get_published(asked.digest)
             assert (published.bundle, published.status) == (db_org.bundle(asked), db_org.status_file())
             assert published.places == (f"{tmp_path}/web/widget@{version}.quorumseal.json",)

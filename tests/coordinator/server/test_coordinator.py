@@ -17,7 +17,7 @@ from quorumseal.addon_api.host import AddOnHost
 from quorumseal.errors import UserFacingError
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_founded, settings
+from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_with_log, settings
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +30,7 @@ def get(coordinator: Coordinator, path: str) -> tuple[int, str]:
 
 
 def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
-    size = set_up_founded().state.size
+    size = set_up_with_log().state.size
     with running(settings()) as coordinator:
         assert (get(coordinator, "/health")[0], get(coordinator, "/metrics")[0]) == (200, 404)
     add_setting('metrics = "127.0.0.1:0"')
@@ -41,7 +41,7 @@ def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
 
 
 def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> None:
-    set_up_founded()
+    set_up_with_log()
     add_setting('metrics = "127.0.0.1:0"')
     (DIRECTORY / "published").write_text("no directory")
     with running(settings()) as coordinator:
@@ -83,7 +83,7 @@ def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
 
 
 def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
-    org = set_up_founded()
+    org = set_up_with_log()
     with running(settings()) as coordinator:
         host: AddOnHost = coordinator.host
         coordinator.writer.clock.record_agreement()

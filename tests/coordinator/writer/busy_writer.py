@@ -13,14 +13,14 @@ from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.rules.notes import RequestNotes
 from tests.harness.documents import DAY, approval, request, sign, subject
-from tests.harness.in_memory_org import ROLES, founding
+from tests.harness.in_memory_org import ROLES, first_proposal
 from tests.harness.keys import secret
 
 
 def ask(version: str, batch: Batch) -> str:
     state_machine = batch.state_machine
     if state_machine.state is None:
-        state_machine.adopt_policy(founding(at=state_machine.at))
+        state_machine.adopt_policy(first_proposal(at=state_machine.at))
     assert state_machine.state is not None
     notes, artifacts = (
         RequestNotes(deadline=state_machine.at + DAY).to_json(),

@@ -46,7 +46,7 @@ def test_a_file_has_one_coordinator(db_org: DatabaseOrg) -> None:
 
 @on_postgresql
 def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) -> None:
-    standby, asked = db_org.start(has_mark=False), db_org.ask()
+    standby, asked = db_org.start(has_mark=False), db_org.submit_request()
     with refuses("coordinator.standby"):
         standby.run(lambda _: None).result()
     assert [coordinator.writes for coordinator in standby.storage.coordinators()] == [True, False]

@@ -43,7 +43,7 @@ def send(
 
 def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(db_org: DatabaseOrg) -> None:
     db_org.release()
-    asked = db_org.approve(db_org.ask(version="2.0"), "alice")
+    asked = db_org.approve(db_org.submit_request(version="2.0"), "alice")
     db_org.restart()
     assert db_org.head.state == db_org.state
     db_org.approve(asked, "carol")
@@ -128,7 +128,7 @@ def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(db_org: Data
 
 
 def test_time_passes_without_a_caller(db_org: DatabaseOrg) -> None:
-    db_org.ask()
+    db_org.submit_request()
     for _ in range(4):
         InMemoryOrg.wait(db_org, DAY)
         eventually(lambda: db_org.head.state.size == db_org.state.size)
@@ -137,8 +137,8 @@ def test_time_passes_without_a_caller(db_org: DatabaseOrg) -> None:
 
 
 def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(db_org: DatabaseOrg) -> None:
-    db_org.ask(version="0.9")
-    assert db_org.case(db_org.release(action="break-glass")).is_witnessed
+    db_org.submit_request(version="0.9")
+    assert db_org.ceremony_state_of(db_org.release(action="break-glass")).is_witnessed
     db_org.check_stored()
 
 
@@ -146,7 +146,7 @@ def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(d
 def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(
     db_org: DatabaseOrg, off: timedelta
 ) -> None:
-    asked = db_org.ask()
+    asked = db_org.submit_request()
     db_org.clock_error = off
     with refuses("coordinator.read_only"):
         db_org.approve(asked)
@@ -159,7 +159,7 @@ def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 def test_a_clock_that_is_wrong_from_the_start_ends_nothing(db_org: DatabaseOrg) -> None:
-    db_org.ask()
+    db_org.submit_request()
     db_org.stop()
     db_org.clock_error = 1000 * DAY
     db_org.restart(agreed=False)
@@ -188,7 +188,7 @@ def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(db_org: Da
     db_org.restart()
     db_org.check_stored()
     with refuses("coordinator.log_key"):
-        db_org.ask(version="2.0")
+        db_org.submit_request(version="2.0")
     with refuses("coordinator.log_key"):
         db_org.change(log=witnessed_log(by="log/2"))
     db_org.change(log=witnessed_log(origin="log.acme.example/2", by="log/2"))

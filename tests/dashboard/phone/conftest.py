@@ -15,7 +15,7 @@ from tests.dashboard.phone.harness import PhoneBrowser, PhoneHarness
 @pytest.fixture(scope="package")
 def chromium() -> Iterator[Browser]:
     if (program := shutil.which("chromium")) is None:
-        pytest.skip("the approval page in a browser, for want of chromium")
+        pytest.skip("the approval page in a browser, for lack of chromium")
     # The page seems to come from the internet, and its coordinator is on this machine.
     options = ["--no-sandbox", "--disable-gpu", "--disable-features=LocalNetworkAccessChecks"]
     with (

@@ -44,7 +44,7 @@ from tests.harness.documents import (
     subject,
 )
 from tests.harness.grpc_org import GrpcOrg, now
-from tests.harness.in_memory_org import POLICY, SETTINGS, founding
+from tests.harness.in_memory_org import POLICY, SETTINGS, first_proposal
 from tests.harness.keys import secret
 
 SCRIPT: Final = Finding(
@@ -91,7 +91,7 @@ class PhoneHarness(GrpcOrg):
         self.writer.clock.record_agreement()
         self.writer.run(
             lambda batch: batch.state_machine.adopt_policy(
-                founding(at=now(), signers=signers, rules=rules, notes=settings)
+                first_proposal(at=now(), signers=signers, rules=rules, notes=settings)
             )
         ).result()
         self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))

@@ -15,8 +15,8 @@ pytestmark = pytest.mark.slow
 
 def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg, chromium: Browser) -> None:
     pages = free_address()
-    team.found({"alice": "engineering", "bob": "security"}).stop()
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+    team.create_organization({"alice": "engineering", "bob": "security"}).stop()
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{PAGE}"\n')
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]

@@ -43,8 +43,8 @@ BOTH = ("alice approved (accepted 2 warnings)", "pia approved (accepted 2 warnin
 
 def found(team: ProcessOrg, pages: str, phone: PhoneBrowser, port: int) -> None:
     """A release needs alice, and bob or pia, who has only her phone."""
-    team.found({"alice": "engineering", "bob": "security"}).stop()
-    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+    team.create_organization({"alice": "engineering", "bob": "security"}).stop()
+    with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(SETTINGS.format(pages=pages, page=PAGE, port=port))
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
@@ -76,8 +76,8 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
     with closing(phone.context), mail_receiver() as receiver:
         found(team, pages, phone, receiver.port)
         for name in ("alice", "bob"):
-            (team.machine(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
-        (team.machine("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
+            (team.computer(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
+        (team.computer("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
         line = f"request widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
         assert_says(team.run("alice", line).text, *FOUND, "accepting 2 warnings")
 
@@ -89,7 +89,7 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         phone.write("Called bob.")
         phone.tap("Accept 2 warnings and approve", "You approved")
 
-        assert_says(team.run("bob", "show widget@1.0", ends=None).text, *FOUND, *BOTH)
+        assert_says(team.run("bob", "show widget@1.0", exit_code=None).text, *FOUND, *BOTH)
         record = team.record("1.0")
         assert_says(json.dumps(record["findings"]), *FOUND)
         signed = (approval for role in record["requests"][0]["seats"] for approval in role["signed"])
@@ -98,7 +98,7 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         assert_says(published, *KINDS, "alice and pia (by phone) approved and accepted 2 warnings")
 
         team.run("bob", "audit export pack")
-        pack = team.machine("bob") / "pack"
+        pack = team.computer("bob") / "pack"
         (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
         assert (row["warned"], row["despite"]) == ("alice; pia", "; ".join(CODES))
         (packed,) = pack.glob("pages/release-*.html")

@@ -16,7 +16,7 @@ from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.files import read_file
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.provenance import ProvenanceError, verify_provenance
-from quorumseal_addons.inspect.evidence.report import EvidenceFile
+from quorumseal_addons.inspect.evidence.report_model import EvidenceFile
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.inspect import test_reports as reports
 from tests.inspect.samples import sample

@@ -68,8 +68,10 @@ atexit.register(shutil.rmtree, _DIRECTORY, ignore_errors=True)
 _JOBS: Final = FakeOidcIssuer().settings(machine="ci")
 _ORG: Final = AuditHarness(notes=replace(SETTINGS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
 _RELEASED: Final = _ORG.release()
-_OPEN: Final = _ORG.ask(version="2.0", notes=_ORG.because(MARKUP))
-_ORG.approve(_OPEN, "alice", notes=_ORG.found(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP))
+_OPEN: Final = _ORG.submit_request(version="2.0", notes=_ORG.request_notes(MARKUP))
+_ORG.approve(
+    _OPEN, "alice", notes=_ORG.decision_notes(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP)
+)
 _NOW: Final = _ORG.now
 _PAGE: Final = key("bob/phone").application or ""
 
@@ -236,7 +238,7 @@ def read_call(data: bytes) -> bool:
 
 
 def calls() -> Iterator[bytes]:
-    reason, policy = _ORG.because("Faster."), _ORG.state.policy.digest
+    reason, policy = _ORG.request_notes("Faster."), _ORG.state.policy.digest
     block = KeyBlock(
         signer="rita", signed_at=_NOW, policy=policy, owner="rita", keys=frozenset({key("rita").id})
     )

@@ -29,7 +29,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import awaited_signers, check_valid_successor, merge_proposals
 from quorumseal.wire.grpc_client import GrpcTransport
-from quorumseal.wire.messages import write_envelope
+from quorumseal.wire.protobuf_conversion import write_envelope
 from quorumseal.wire.transport import CoordinatorTimeBudget
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from signer_agent.agent import Agent
@@ -53,9 +53,9 @@ _ORG: Final = InMemoryOrg(at=START - 1000 * DAY)  # a replica reads the real clo
 _FORK: Final = branch_of(_ORG)
 _FORK.release("6.6")
 _RELEASED: Final = _ORG.release()
-_FORK.ask(version="6.7")
+_FORK.submit_request(version="6.7")
 _LATER: Final = FakeTransport(branch_of(_ORG))
-_LATER.org.reject(_LATER.org.ask(version="2.0"), "carol")
+_LATER.org.reject(_LATER.org.submit_request(version="2.0"), "carol")
 _FIRST_END: Final = _LATER.org.state.size, _LATER.org.checkpoint()
 _LATER.start_new_log()
 _PROPOSED: Final = _ORG.propose("alice", expires=_ORG.now + 300 * DAY)
@@ -123,7 +123,7 @@ def _read_log(agent: Agent) -> None:
 
 def _fetch(agent: Agent) -> None:
     with patch.multiple("signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_ADD_ON_SECONDS=-1):
-        published, status = fetch_published(agent, _ORG.case(_RELEASED))
+        published, status = fetch_published(agent, _ORG.ceremony_state_of(_RELEASED))
     check_honest(status.heads[-1] == _ORG.state.witness_state.head, status)
     check_shown(*(delivery.add_on for delivery in published.undelivered))
     with TemporaryDirectory() as directory:

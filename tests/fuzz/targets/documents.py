@@ -19,7 +19,7 @@ from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.terminal.untrusted_text import lookalike_warning, quote_untrusted_name, shell_quote, visible
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
 from tests.harness import example_org

@@ -34,7 +34,7 @@ from quorumseal.rules.notes import Extension, KeyBlock, Reminder
 from quorumseal.rules.policies import read_policy
 from quorumseal.rules.state import LogState, append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.dashboard.phone.routes import take_decision, take_enrollment
 from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
 from tests.fuzz.attacker import Attacker, CompromiseLevel
@@ -49,7 +49,7 @@ _MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
 _ORG: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
 _RELEASED: Final = _ORG.release()
 _BUNDLE: Final = _ORG.bundle(_RELEASED)
-_OPEN: Final[Request] = _ORG.ask(version="2.0")
+_OPEN: Final[Request] = _ORG.submit_request(version="2.0")
 
 
 def _check_still_readable(state: LogState, store: MemoryStore) -> None:

@@ -18,7 +18,7 @@ from tests.audit.harness import AuditHarness, hand_over, run
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
 _ORG: Final = AuditHarness()
-_ORG.release(notes=_ORG.because("Faster."))
+_ORG.release(notes=_ORG.request_notes("Faster."))
 _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 
 

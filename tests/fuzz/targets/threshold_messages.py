@@ -6,7 +6,7 @@ from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.threshold.dkg import (
     check_contribution,
     find_dishonest_dealers,

@@ -21,11 +21,12 @@ from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
-from quorumseal.wire.messages import read_object
+from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.threshold import long_polling, orchestration
 from quorumseal_addons.release_key.threshold.dkg import read_threshold_key
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
+from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
@@ -35,7 +36,6 @@ from quorumseal_addons.release_key.threshold.protocol import (
     KeyGenerationRequest,
     write_message,
 )
-from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
 from tests.harness.documents import names

@@ -19,12 +19,12 @@ from quorumseal.wire import transfer_files
 from quorumseal.wire.auth_tokens import AuthToken
 from quorumseal.wire.errors import is_allowed_error_code, read_error, write_error
 from quorumseal.wire.invitations import Invitation, read_invitation
-from quorumseal.wire.messages import read_envelope, write_envelope
+from quorumseal.wire.protobuf_conversion import read_envelope, write_envelope
 from quorumseal.wire.transport import LogPage
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.harness.documents import START, request, sign
-from tests.harness.in_memory_org import POLICY, founding
+from tests.harness.in_memory_org import POLICY, first_proposal
 from tests.harness.keys import secret
 
 _TOKEN: Final = AuthToken.make("acme", secret("alice"), at=START)
@@ -79,7 +79,7 @@ def transfer_file_seeds() -> Iterator[bytes]:
         transfer_files.CosignedCheckpoint(note=b"a"),
     ]
     with TemporaryDirectory() as directory:
-        for items in small, [_FORK], [founding()], [transfer_files.SignedItem(envelope=_ENVELOPE)]:
+        for items in small, [_FORK], [first_proposal()], [transfer_files.SignedItem(envelope=_ENVELOPE)]:
             transfer_files.write_transfer_file(f"{directory}/transfer", items)
             yield Path(directory, "transfer").read_bytes()
 

@@ -131,7 +131,7 @@ def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
             PublicKey.from_ssh(other)
 
 
-@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for lack of ssh-keygen")
 @pytest.mark.parametrize(
     "vector", [vector for vector in VECTORS if "error" not in vector], ids=lambda vector: vector["name"]
 )

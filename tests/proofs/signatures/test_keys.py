@@ -169,7 +169,7 @@ def test_a_key_of_a_kind_that_is_not_accepted_says_which_are() -> None:
         PublicKey.from_ssh(b"\0\0\0\x07ssh-rsa")
 
 
-@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for lack of ssh-keygen")
 @pytest.mark.parametrize("key", KEYS.values(), ids=KEYS)
 def test_the_fingerprint_is_the_one_that_openssh_shows(key: PrivateKey, tmp_path: Path) -> None:
     file = tmp_path / "key.pub"

@@ -33,7 +33,7 @@ GENERATE = {
 
 
 openssl_needed = pytest.mark.skipif(
-    shutil.which("openssl") is None, reason="no comparison, for want of openssl"
+    shutil.which("openssl") is None, reason="no comparison, for lack of openssl"
 )
 
 

@@ -207,7 +207,7 @@ def test_cosign_signs_keyless_with_fulcio_and_logs_in_rekor(
     what: str, vault: VaultServer, tmp_path: Path
 ) -> None:
     if not os.environ.get("QUORUMSEAL_OWN_NETWORK"):
-        pytest.skip("Fulcio serves metrics on every address, so not run for want of a network namespace")
+        pytest.skip("Fulcio serves metrics on every address, so not run for lack of a network namespace")
     kind = by_cosign(what, "rekor fulcio tesseract", KEYLESS, BY_IDENTITY)
     authority, chain = RealAuthority(tmp_path), tmp_path / "chain.pem"
     chain.write_bytes(authority.signer.pem.read_bytes() + authority.root.pem.read_bytes())

@@ -54,7 +54,7 @@ def open_signer(
 ) -> Iterator[SigningHarness]:
     """Yield a workshop that has built what is to be signed."""
     if missing := find_missing([kind]):
-        pytest.skip(f"{kind.name}, for want of {', '.join(missing)}")
+        pytest.skip(f"{kind.name}, for lack of {', '.join(missing)}")
     with open_workshop(**environment) as workshop, ExitStack() as stack:
         for service in services:
             stack.enter_context(serving(service, workshop))

@@ -12,7 +12,7 @@ from tests.release_key.platform_signing.releases import Releases
 def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_anything_else() -> None:
     """This is a single test, because every pytest worker would rebuild a shared fixture."""
     if missing := find_missing(FORMATS):
-        pytest.skip(f"native signatures, for want of {', '.join(missing)}")
+        pytest.skip(f"native signatures, for lack of {', '.join(missing)}")
     with open_workshop() as workshop:
         workshop.prepare(FORMATS)
         releases = Releases(workshop)

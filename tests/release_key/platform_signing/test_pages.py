@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.conftest import DEEP
-from tests.harness.process_org import OPERATOR, ProcessOrg, gather
+from tests.harness.process_org import OPERATOR, ProcessOrg, open_process_org
 from tests.release_key.platform_signing.formats import FORMATS, windows_program
 from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
 from tests.release_key.platform_signing.services import REGISTRY, serving
@@ -40,7 +40,7 @@ class Reader:
         editor = self.directory / "editor"
         editor.write_text(f'#!/bin/sh\ncat {self.directory}/copied >>"$1"\n')
         editor.chmod(0o700)
-        home = str(team.machine("alice"))
+        home = str(team.computer("alice"))
         workshop.environment |= {"HOME": home, "EDITOR": str(editor), "CHECKOUT": str(EXAMPLE.parents[2])}
 
     def type(self, *commands: str) -> None:
@@ -64,7 +64,7 @@ class Reader:
     def _hand_out(self, instructions: str) -> None:
         """Add the operator's lines to the settings, and keep the root's lines for ``policy edit``."""
         _, settings, policy, *_ = (part.splitlines() for part in instructions.split("\n\n"))
-        with (self.team.machine(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
+        with (self.team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
             file.write("\n".join(["", *settings[-2:]]))
         (self.directory / "copied").write_text("\n".join(policy[-3:]))
 
@@ -95,10 +95,10 @@ class Reader:
 @contextmanager
 def reading(programs: str) -> Iterator[Reader]:
     if missing := [program for program in programs.split() if not shutil.which(program)]:
-        pytest.skip(f"a page, for want of {', '.join(missing)}")
-    with open_workshop() as workshop, gather(workshop.directory / "home") as team:
+        pytest.skip(f"a page, for lack of {', '.join(missing)}")
+    with open_workshop() as workshop, open_process_org(workshop.directory / "home") as team:
         (workshop.directory / "signed").rmdir()
-        yield Reader(workshop, team.found())
+        yield Reader(workshop, team.create_organization())
 
 
 def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_commands() -> None:

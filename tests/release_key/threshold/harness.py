@@ -26,6 +26,7 @@ from quorumseal.rules.state import LogState
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares
+from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 from quorumseal_addons.release_key.threshold.protocol import (
     HOLDER_POLL_RPC,
@@ -33,7 +34,6 @@ from quorumseal_addons.release_key.threshold.protocol import (
     HolderResponse,
     write_message,
 )
-from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from signer_agent.addon_host import AgentAddOnHost
 from signer_agent.agent import Agent
 from tests.harness.agents import AgentFactory
@@ -100,7 +100,7 @@ class ThresholdHarness:
         )
         notes = replace(self.org.settings, holders=holders).to_json()
         self.org.change(notes=notes, release_keys=(ReleaseKey(key=KEY, products=names(products)),))
-        self.org.look()
+        self.org.cosign_checkpoint()
 
     def kept(self, name: str) -> StoredShares:
         return StoredShares(self.laptops.home(name).directory)

@@ -15,13 +15,13 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.release_key.threshold.frost import Nonces
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.holder_service import respond_or_refuse
 from quorumseal_addons.release_key.threshold.protocol import (
     NonceCommitment,
     PartialSignRequest,
     StoredThresholdKey,
 )
 from quorumseal_addons.release_key.threshold.resharing import check_key_record, is_newer
-from quorumseal_addons.release_key.threshold.service import respond_or_refuse
 from tests.harness.agents import branch_of
 from tests.harness.documents import HOUR, MINUTE
 from tests.release_key.threshold.harness import MADE, ThresholdHarness, ask, dealt, plan_for
@@ -98,7 +98,7 @@ def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_tha
 def test_no_holder_signs_under_settings_that_it_cannot_read(site: ThresholdHarness) -> None:
     request = site.org.release()
     site.org.change_by_newer_version()
-    site.org.look()
+    site.org.cosign_checkpoint()
     with pytest.raises(QuorumsealError, match=r"policy\.unreadable"):
         signs(site, site.holder(), request)
 

@@ -8,25 +8,25 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.process_org import ProcessOrg, gather
+from tests.harness.process_org import ProcessOrg, open_process_org
 
 
 def fetch_signed(team: ProcessOrg, version: str) -> bytes:
     """Return the key that signed."""
-    directory = team.machine("consumer") / f"widget@{version}.signatures"
+    directory = team.computer("consumer") / f"widget@{version}.signatures"
     while not directory.exists():
         time.sleep(1)
-        team.run("alice", f"fetch widget@{version} --to {directory.parent}", ends=None)
+        team.run("alice", f"fetch widget@{version} --to {directory.parent}", exit_code=None)
     line = "ssh-keygen -Y verify -f release-key.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
     subprocess.run(line.split(), input=(directory / "SHA256SUMS").read_bytes(), cwd=directory, check=True)
     return (directory / "release-key.pem").read_bytes()
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="for want of ssh-keygen")
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="for lack of ssh-keygen")
 def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> None:
-    with gather(tmp_path) as team:
-        team.found()
+    with open_process_org(tmp_path) as team:
+        team.create_organization()
         agents = {name: team.spawn(name, "agent run") for name in ("alice", "bob", "carol")}
         team.run("alice", "release-key create --product widget --holders alice,bob --threshold 2 --yes")
         assert "that they generated the key together" in team.sign_proposal("bob").text
@@ -35,11 +35,11 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
 
         team.run("alice", "release-key reshare --holders bob,carol --yes")
         team.sign_proposal("bob")
-        assert team.run("carol", "release-key reshare --yes", ends=3).code == "shares.none"
-        assert team.run("alice", "release-key reshare", ends=2).code == "usage.no_terminal"
+        assert team.run("carol", "release-key reshare --yes", exit_code=3).code == "shares.none"
+        assert team.run("alice", "release-key reshare", exit_code=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
             assert "New holders: carol (agent SHA256:" in team.run(name, "release-key reshare --yes").text
-        while (team.machine("alice") / ".quorumseal" / "key-shares.json").exists():
+        while (team.computer("alice") / ".quorumseal" / "key-shares.json").exists():
             time.sleep(0.1)
         agents["alice"].terminate()
         team.finish(agents["alice"])

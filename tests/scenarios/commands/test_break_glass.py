@@ -23,18 +23,18 @@ def break_glass(team: ProcessOrg, version: str) -> None:
 def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_ratified(
     team: ProcessOrg,
 ) -> None:
-    break_glass(team.found(), "1.0")
+    break_glass(team.create_organization(), "1.0")
     team.run("carol", "reject widget@1.0 --reason 'It makes it worse.' --yes")
     break_glass(team, "1.1")
-    assert team.run("alice", "fetch widget@1.1", ends=5).code == "release.waiting"
+    assert team.run("alice", "fetch widget@1.1", exit_code=5).code == "release.waiting"
 
     skip_time(team, PAST_THE_WINDOW)
 
     assert (
         "as a break-glass release, and its bundle is published"
-        in team.run("alice", "wait widget@1.1", ends=6).text
+        in team.run("alice", "wait widget@1.1", exit_code=6).text
     )
-    assert "rejected by carol" in team.run("alice", "fetch widget@1.0", ends=3).text
+    assert "rejected by carol" in team.run("alice", "fetch widget@1.0", exit_code=3).text
     team.publish("widget@1.1")
     refused, allowed = team.verify("1.1"), team.verify("1.1", "--allow-break-glass --json")
     assert (refused.exit, refused.code) == (6, "release.provisional")
@@ -44,17 +44,17 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 
     lapsed = team.verify("1.1", "--allow-break-glass")  # This uses only the earlier downloads.
     assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
-    assert "its break-glass approval expired" in team.run("alice", "wait widget@1.1", ends=4).text
+    assert "its break-glass approval expired" in team.run("alice", "wait widget@1.1", exit_code=4).text
     again = f"break-glass widget@1.2 {team.build('1.2')} --reason 'Logins fail again.' --yes"
-    assert "quorumseal report widget@1.1" in team.run("alice", again, ends=3).text
+    assert "quorumseal report widget@1.1" in team.run("alice", again, exit_code=3).text
     team.run("alice", "report widget@1.1 --reason 'A certificate had expired.' --yes")
     team.run("alice", again)
 
 
 def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) -> None:
-    break_glass(team.found(), "1.0")
+    break_glass(team.create_organization(), "1.0")
     skip_time(team, PAST_THE_WINDOW)
-    owed = team.run("alice", "wait widget@1.0 --json", ends=6).json["record"]["next"]
+    owed = team.run("alice", "wait widget@1.0 --json", exit_code=6).json["record"]["next"]
     assert {step["do"] for step in owed} == {"report", "ratify"}
     team.publish("widget@1.0")
 

@@ -19,14 +19,16 @@ PLAIN = "--new-key --no-passphrase --no-at-login --yes"
 def give_status(team: ProcessOrg, answer: CommandResult) -> None:
     """Give consumers the status file whose path a command printed."""
     [named] = re.findall(r"publish the updated status file: (\S+)", answer.text)
-    team.give("consumer", Path(named))
+    team.copy_to("consumer", Path(named))
 
 
 def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     joined = team.run("dave", f"join {line} {PLAIN} --json").json
-    assert team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", ends=3).code == "key.unlisted"
+    assert (
+        team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", exit_code=3).code == "key.unlisted"
+    )
     assert (
         joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
     )
@@ -37,7 +39,7 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     signed = team.sign_proposal("carol", "--json").json
     assert (signed["adopted"], signed["void"]) == (True, [])
     team.release("1.2", approvers="bob")
-    assert team.run("dave", "approve widget@1.2 --yes", ends=3).code == "caller.unknown"
+    assert team.run("dave", "approve widget@1.2 --yes", exit_code=3).code == "caller.unknown"
     team.run("carol", "approve widget@1.2 --yes")
     for version in ("1.2", "1.1", "1.0"):
         team.publish(f"widget@{version}")
@@ -48,13 +50,13 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
 
 def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: ProcessOrg) -> None:
     soon = datetime.now(UTC).date() + timedelta(days=10)
-    rules = team.found().run("alice", "policy show --toml").out
-    (team.machine("alice") / "policy.toml").write_text(
+    rules = team.create_organization().run("alice", "policy show --toml").out
+    (team.computer("alice") / "policy.toml").write_text(
         re.sub(r"(?m)^expires = .*", f"expires = {soon}", rules)
     )
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
-    assert "quorumseal policy edit --renew" in team.run("carol", "doctor", ends=None).text
+    assert "quorumseal policy edit --renew" in team.run("carol", "doctor", exit_code=None).text
 
     team.run("carol", "policy edit --renew --yes")
     assert team.sign_proposal("bob", "--json").json["adopted"]
@@ -66,10 +68,10 @@ def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: Pr
 
 
 def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_gap(team: ProcessOrg) -> None:
-    file, stick = team.found().build("1.0"), team.machine("stick")
+    file, stick = team.create_organization().build("1.0"), team.computer("stick")
     skip_time(team, timedelta(days=400))
     for line in (f"request widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --reason Fire --yes"):
-        assert team.run("alice", line, ends=3).code == "policy.expired"
+        assert team.run("alice", line, exit_code=3).code == "policy.expired"
     assert team.run("bob", "list").text.endswith("administrator must run: quorumseal policy edit --renew")
 
     name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
@@ -83,7 +85,7 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
 
 
 def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     team.run("alice", "list")  # Her replica is the evidence that 1.0 predates the theft.
     theft = datetime.now(UTC).isoformat()
     for version in ("1.1", "1.2"):
@@ -100,8 +102,8 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert revoked.text.endswith(sign)
     give_status(team, revoked)
     assert team.verify("1.2").code == "release.revoked"
-    (team.machine("carol-new") / "message").write_text(line)
-    with (team.machine("carol-new") / "message").open() as message:
+    (team.computer("carol-new") / "message").write_text(line)
+    with (team.computer("carol-new") / "message").open() as message:
         joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
     assert "The verification code matches" in joined.text
     assert joined.text.endswith(sign)
@@ -111,7 +113,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert signed.text.endswith("quorumseal request --reapprove")
     give_status(team, signed)
 
-    assert team.run("carol", "hold widget@1.0 --reason Mine --yes", ends=3).code == "caller.unknown"
+    assert team.run("carol", "hold widget@1.0 --reason Mine --yes", exit_code=3).code == "caller.unknown"
     assert team.verify("1.1").code == "release.revoked_key"
     team.run("alice", "request --reapprove --yes")
     team.build("1.1")  # for the new laptop
@@ -120,7 +122,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     team.publish("widget@1.1")
     assert [team.verify(version).exit for version in ("1.0", "1.1", "1.2")] == [0, 0, 4]
 
-    found = team.run("bob", "audit check --json", ends=3).json["to_explain"]
+    found = team.run("bob", "audit check --json", exit_code=3).json["to_explain"]
     [lost] = found["keys"]
     assert (lost["owner"], lost["blockers"], lost["why"]) == ("carol", ["alice", "bob"], "Left on a train")
     assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])

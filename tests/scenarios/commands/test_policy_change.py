@@ -9,7 +9,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_requests_that_a_new_policy_interrupts_are_released_without_a_second_review(team: ProcessOrg) -> None:
-    team.found()
+    team.create_organization()
     for version in ("1.0", "1.1"):
         team.run("alice", f"request widget@{version} {team.build(version)} --reason Faster. --yes")
         team.run("bob", f"approve widget@{version} --yes")

@@ -26,7 +26,7 @@ from signer_agent.organization.join_command import _has_signed_new_log
 from signer_agent.organization.proposals import read_policy_context, report_proposal
 from tests.governance.harness import first_proposal
 from tests.harness import documents
-from tests.harness.agents import code_of, open_laptops
+from tests.harness.agents import code_of, open_agent_factory
 from tests.harness.in_memory_org import SETTINGS
 from tests.harness.keys import key
 from tests.harness.process_org import ProcessOrg
@@ -60,23 +60,23 @@ requester_counts = true
 
 def steal_laptop(team: ProcessOrg, owner: str) -> None:
     """Copy a member's agent home to the machine ``thief``."""
-    shutil.copytree(team.machine(owner) / ".quorumseal", team.machine("thief") / ".quorumseal")
+    shutil.copytree(team.computer(owner) / ".quorumseal", team.computer("thief") / ".quorumseal")
 
 
 def propose_root_of_one(team: ProcessOrg, machine: str) -> str:
     """Propose that any one member can change the policy, and return the proposal's name."""
     text = team.run(machine, "policy show --toml").out
     weakened = re.sub(r"(?s)(\[root\].*?threshold = )\d+", r"\g<1>1", text, count=1)
-    (team.machine(machine) / "policy.toml").write_text(weakened)
+    (team.computer(machine) / "policy.toml").write_text(weakened)
     return str(team.run(machine, "policy edit policy.toml --yes --json").json["proposal"])
 
 
 def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -> None:
-    team.found(policy=TWO_OUTSIDE_THE_ROOT).release("1.0", approvers="bob")
+    team.create_organization(policy=TWO_OUTSIDE_THE_ROOT).release("1.0", approvers="bob")
     for victim in "alice", "bob", "carol":
         for colluder in "mallory", "trudy":
             team.run(colluder, f"key block {victim} --yes")
-    assert team.run("alice", "hold widget@1.0 --reason doubt --yes", ends=3).code == "key.blocked"
+    assert team.run("alice", "hold widget@1.0 --reason doubt --yes", exit_code=3).code == "key.blocked"
     unblock = "--unblock alice --unblock bob --unblock carol"
     assert f"quorumseal policy edit {unblock}" in team.run("alice", "policy show").text
 
@@ -87,15 +87,15 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     assert "! Unblock a key of carol: SHA256:" in signed.text
     team.release("1.1", approvers="carol")
     assert (team.state("1.0"), team.state("1.1")) == ("published", "published")
-    lost = team.run("bob", "audit check --json", ends=None).json["to_explain"]["keys"]
+    lost = team.run("bob", "audit check --json", exit_code=None).json["to_explain"]["keys"]
     assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
 
 
 def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: ProcessOrg) -> None:
-    team.found()
+    team.create_organization()
     steal_laptop(team, "carol")
     thiefs = propose_root_of_one(team, "thief")
-    assert team.run("alice", "policy sign --yes", ends=3).code == "proposal.unnamed"
+    assert team.run("alice", "policy sign --yes", exit_code=3).code == "proposal.unnamed"
 
     for member in "alice", "bob":
         team.run(member, "key block carol --yes")
@@ -104,7 +104,7 @@ def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: Pr
     assert "skipped because a blocked key of carol signed it" in drafted.text
     assert drafted.json["proposal"] not in (thiefs, unblocking)
     assert team.run("bob", f"policy sign {drafted.json['proposal']} --yes --json").json["adopted"]
-    assert team.run("thief", "policy sign --yes", ends=None).code == "caller.unknown"
+    assert team.run("thief", "policy sign --yes", exit_code=None).code == "caller.unknown"
 
 
 def forge_release(status: bytes, root_keys: list[Path], directory: Path) -> None:
@@ -144,13 +144,13 @@ def forge_release(status: bytes, root_keys: list[Path], directory: Path) -> None
 
 
 def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     team.publish("widget@1.0")
-    consumer = team.machine("consumer")
+    consumer = team.computer("consumer")
     old_status, retired = (consumer / "status.json").read_bytes(), []
     for member in "bob", "carol":
-        copy = team.machine("thief") / f"{member}.key"
-        retired.append(Path(shutil.copy(team.machine(member) / ".quorumseal/signing.key", copy)))
+        copy = team.computer("thief") / f"{member}.key"
+        retired.append(Path(shutil.copy(team.computer(member) / ".quorumseal/signing.key", copy)))
         team.run(member, "key rotate --no-passphrase --yes")
     name = team.run("alice", "policy sign --yes --json").json["proposal"]
     team.run("bob", f"policy sign {name} --yes")
@@ -162,7 +162,7 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     trust = team.run("alice", "policy show --trust").out
     (consumer / "trust.json").write_text(trust)
     assert team.verify("6.6").code == "root.not_pinned"
-    assert team.run("consumer", "trust update --status status.json", ends=3).code == "root.not_pinned"
+    assert team.run("consumer", "trust update --status status.json", exit_code=3).code == "root.not_pinned"
     assert (consumer / "trust.json").read_text() == trust
 
     (consumer / "status.json").unlink()
@@ -172,14 +172,14 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     assert (verified.exit, "retired root" in verified.text) == (0, False)
     assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
     team.stop()
-    assert team.run("alice", "policy show --trust", ends=None).out == ""
+    assert team.run("alice", "policy show --trust", exit_code=None).out == ""
 
 
 def test_yes_does_not_invalidate_a_release_only_for_lack_of_evidence(team: ProcessOrg) -> None:
     """For alice, who was offline, a release that only the victim witnessed looks like a backdated one."""
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
-    refused = team.run("alice", revocation, ends=3)
+    refused = team.run("alice", revocation, exit_code=3)
     assert (refused.code, "The log dates widget@1.0 before the theft" in refused.text) == (
         "proposal.unproven",
         True,
@@ -188,7 +188,7 @@ def test_yes_does_not_invalidate_a_release_only_for_lack_of_evidence(team: Proce
 
 
 def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -> None:
-    team.found()
+    team.create_organization()
     stale = propose_root_of_one(team, "carol")
     name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
     signed = team.run("bob", f"policy sign {name} --yes --json")
@@ -197,7 +197,7 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
 
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
-    with open_laptops(tmp_path) as laptops:
+    with open_agent_factory(tmp_path) as laptops:
         agent, proposal = laptops.synced("bob"), laptops.org.propose("alice bob")
         review = review_change(proposal, read_policy_context(agent), at=laptops.org.now)
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
@@ -213,7 +213,7 @@ def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_
     def shut_out(_: LogPage) -> LogPage:
         raise QuorumsealError("caller.unknown")
 
-    with open_laptops(tmp_path) as laptops:
+    with open_agent_factory(tmp_path) as laptops:
         agent = laptops.synced("bob")
         agents = tuple(listed for listed in SETTINGS.agents if listed.name != removed)
         proposal = laptops.org.propose("alice bob", notes=replace(SETTINGS, agents=agents).to_json())
@@ -226,7 +226,7 @@ def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_
 def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: Path) -> None:
     first = first_proposal()
     founded = {name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes")}
-    with open_laptops(
+    with open_agent_factory(
         tmp_path, root=first.root, expires=default_expiry(datetime.now(UTC)), **founded
     ) as laptops:
         agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")

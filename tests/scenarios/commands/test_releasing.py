@@ -13,19 +13,19 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def acme(team: ProcessOrg, database_url: str) -> ProcessOrg:
-    return team.found(options=f"--database {database_url}")
+    return team.create_organization(options=f"--database {database_url}")
 
 
 def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessOrg) -> None:
-    trusted = {(acme.machine(name) / ".quorumseal" / "trust.json").read_bytes() for name in THREE}
+    trusted = {(acme.computer(name) / ".quorumseal" / "trust.json").read_bytes() for name in THREE}
     assert len(trusted) == 1
 
     # D4: all three approve, so the requester counts; and two are not enough.
     acme.release("1.0", approvers="bob")
-    assert "is waiting for carol" in acme.run("alice", "fetch widget@1.0", ends=5).text
+    assert "is waiting for carol" in acme.run("alice", "fetch widget@1.0", exit_code=5).text
     waiting = acme.spawn("alice", "wait widget@1.0")
-    (acme.machine("carol") / "widget-1.0.tar.gz").write_text("other bytes")
-    acme.run("carol", "approve widget@1.0 widget-1.0.tar.gz --yes", ends=3)
+    (acme.computer("carol") / "widget-1.0.tar.gz").write_text("other bytes")
+    acme.run("carol", "approve widget@1.0 widget-1.0.tar.gz --yes", exit_code=3)
     assert "is published" in acme.run("carol", f"approve widget@1.0 {acme.build('1.0')} --yes").text
     acme.finish(waiting)
 
@@ -36,9 +36,9 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
 
     # The bundles that the coordinator publishes also verify, without access to the coordinator.
     acme.stop()
-    published = acme.machine(OPERATOR) / "quorumseal-coordinator" / "published"
+    published = acme.computer(OPERATOR) / "quorumseal-coordinator" / "published"
     for name in ("widget@1.0.quorumseal.json", "status.json"):
-        acme.give("consumer", published / name)
+        acme.copy_to("consumer", published / name)
     assert acme.verify("1.0").exit == 0
     acme.build("1.0", "other bytes")
     assert acme.verify("1.0").exit == 3
@@ -47,19 +47,19 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
 def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_lost(acme: ProcessOrg) -> None:
     acme.release("1.0", approvers="")
     acme.run("bob", "reject widget@1.0 --reason 'It loses rows.' --yes")
-    assert "rejected by bob" in acme.run("carol", "approve widget@1.0 --yes", ends=3).text
-    assert acme.run("alice", "fetch widget@1.0", ends=3).code == "ceremony.vetoed"
+    assert "rejected by bob" in acme.run("carol", "approve widget@1.0 --yes", exit_code=3).text
+    assert acme.run("alice", "fetch widget@1.0", exit_code=3).code == "ceremony.vetoed"
 
     acme.release("1.1", approvers="bob")
     mended = f"request widget@1.1 {acme.build('1.1', 'mended')} --yes"
-    assert "--supersede" in acme.run("alice", mended, ends=3).text
+    assert "--supersede" in acme.run("alice", mended, exit_code=3).text
     acme.run("alice", f"{mended} --supersede")
     first, second = acme.run("carol", "approve widget@1.1 --yes --json").json["record"]["requests"]
     assert (first["ending"], second["is_open"]) == ("superseded", True)
     assert [name for seat in second["seats"] for name in seat["awaits"]] == ["bob"]
 
     acme.run("alice", "cancel widget@1.1 --yes")
-    assert "was canceled" in acme.run("bob", "approve widget@1.1 --yes", ends=3).text
+    assert "was canceled" in acme.run("bob", "approve widget@1.1 --yes", exit_code=3).text
     listed = acme.run("carol", "list --json").json["releases"]
     assert {record["version"]: record["verdict"]["state"] for record in listed} == {
         "1.0": "rejected",
@@ -74,9 +74,12 @@ def test_a_request_expires_unless_it_was_extended(acme: ProcessOrg) -> None:
 
     skip_time(acme, timedelta(minutes=4))
 
-    assert acme.run("alice", "wait widget@1.1 --json", ends=3).json["record"]["verdict"]["state"] == "expired"
-    assert "expired" in acme.run("bob", "approve widget@1.1 --yes", ends=3).text
-    assert "expired" in acme.run("alice", "extend widget@1.1 --deadline 12h --yes", ends=3).text
+    assert (
+        acme.run("alice", "wait widget@1.1 --json", exit_code=3).json["record"]["verdict"]["state"]
+        == "expired"
+    )
+    assert "expired" in acme.run("bob", "approve widget@1.1 --yes", exit_code=3).text
+    assert "expired" in acme.run("alice", "extend widget@1.1 --deadline 12h --yes", exit_code=3).text
     for name in ("bob", "carol"):
         acme.run(name, "approve widget@1.0 --yes")
     acme.publish("widget@1.0")

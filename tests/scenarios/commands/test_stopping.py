@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def acme(team: ProcessOrg) -> ProcessOrg:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     team.publish("widget@1.0")
     return team
 
@@ -29,7 +29,7 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
     assert verified(acme) == (0, None)
 
     assert "is on hold until" in acme.run("carol", "approve widget@1.0 --yes").text
-    assert acme.run("alice", "fetch widget@1.0", ends=4).code == "release.held"
+    assert acme.run("alice", "fetch widget@1.0", exit_code=4).code == "release.held"
     acme.publish("--status")
     assert verified(acme) == (4, "release.held")
 
@@ -41,15 +41,15 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
 
 
 def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme: ProcessOrg) -> None:
-    status = acme.machine("consumer") / "status.json"
+    status = acme.computer("consumer") / "status.json"
     before = status.read_bytes()
     acme.run("bob", "revoke widget@1.0 --reason 'It deletes the cache.' --yes")
     approved = acme.run("carol", "approve widget@1.0 --yes").text.partition("You approved")[2]
     answers = [
         acme.run("alice", "list"),  # Her agent last saw the release as valid.
-        acme.run("alice", "show widget@1.0", ends=None),
-        acme.run("bob", "wait widget@1.0", ends=4),
-        acme.run("bob", "fetch widget@1.0", ends=4),
+        acme.run("alice", "show widget@1.0", exit_code=None),
+        acme.run("bob", "wait widget@1.0", exit_code=4),
+        acme.run("bob", "fetch widget@1.0", exit_code=4),
     ]
     for screen in (approved, *(result.text for result in answers)):  # D3
         assert "revoked" in screen
@@ -61,5 +61,5 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
     status.write_bytes(before)  # A stale or malicious mirror cannot undo a saved revocation.
     assert verified(acme) == (4, "release.revoked")
 
-    renamed = acme.run("alice", "request widget@1.1 widget-1.0.tar.gz --yes", ends=None)
+    renamed = acme.run("alice", "request widget@1.1 widget-1.0.tar.gz --yes", exit_code=None)
     assert (renamed.exit, renamed.code) == (4, "release.revoked")

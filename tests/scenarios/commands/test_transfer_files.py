@@ -5,14 +5,14 @@ import shutil
 
 import pytest
 
-from tests.harness.operator_cli import DIRECTORY, vouch_for
+from tests.harness.operator_cli import DIRECTORY, mark_database_as_unmoved
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
 
 
 def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
-    team.found()
+    team.create_organization()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --reason 'Fixes the parser' --yes")
     team.run("bob", "approve widget@1.0 --yes")
     transfer = team.carry_log("alice", "carol")
@@ -21,7 +21,7 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
         "Fixes the parser"
         in team.run("carol", f"approve widget@1.0 --from {transfer} --out signed --yes").text
     )
-    team.give("bob", team.machine("carol") / "signed")
+    team.copy_to("bob", team.computer("carol") / "signed")
     team.serve()
     assert team.state("1.0") == "waiting"
     for _ in range(2):
@@ -36,9 +36,11 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
 
 
 def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     team.stop()
-    vouch_for(shutil.copytree(team.machine(OPERATOR), team.directory / "twin") / DIRECTORY / "coordinator.db")
+    mark_database_as_unmoved(
+        shutil.copytree(team.computer(OPERATOR), team.directory / "twin") / DIRECTORY / "coordinator.db"
+    )
     team.serve()
     team.run("alice", f"request widget@1.1 {team.build('1.1')} --yes")
     honest = team.carry_log("alice", "consumer")
@@ -47,13 +49,13 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     team.run("bob", f"request widget@1.1 {team.build('1.1', 'with a back door')} --yes")
     other = team.carry_log("bob", "consumer")
 
-    assert team.run("alice", "approve widget@1.1 --yes", ends=3).code == "log.fork"
+    assert team.run("alice", "approve widget@1.1 --yes", exit_code=3).code == "log.fork"
     team.run("consumer", f"audit check {other} --trust trust.json")
     proof = team.carry_log("alice", "auditor")
-    team.give("auditor", team.machine("consumer") / "trust.json")
+    team.copy_to("auditor", team.computer("consumer") / "trust.json")
     for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
         trust = "--trust trust.json" if copies else ""
-        found = team.run(machine, f"audit check {copies} {trust} --json", ends=3).json["to_explain"]
+        found = team.run(machine, f"audit check {copies} {trust} --json", exit_code=3).json["to_explain"]
         assert {violation["code"] for violation in found["violations"]} == {"fork"}
     team.stop("twin")
 

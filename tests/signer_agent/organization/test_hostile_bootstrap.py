@@ -114,7 +114,7 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
     org.change(root=first.root)
     assert alice.join(log_of(org), "--yes", "--code", format_log_verification_code(first)) == 3
     code = format_log_verification_code(org.state)
-    org.ask()
+    org.submit_request()
     assert alice.join(log_of(org), "--yes", "--code", code) == 0
     assert alice.join(log_of(org), "--code", code) == 0
     assert first.root.digest in alice.trust_file.read_text()
@@ -137,9 +137,9 @@ def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(ali
 def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Founder) -> None:
     true = InMemoryOrg(at=now() - DAY)
     fork = branch_of(true)
-    true.ask()
+    true.submit_request()
     withheld = log_of(fork)
-    fork.ask(version="6.6")
+    fork.submit_request(version="6.6")
     assert (true.state.policy, true.state.size) == (fork.state.policy, fork.state.size)
     for log in withheld, log_of(fork):
         for code in (

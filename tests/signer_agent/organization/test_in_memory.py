@@ -28,9 +28,11 @@ def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
     people.run("alice", "list")
     people.link.is_down = True
     monkeypatch.setenv("VISUAL", "true")
-    assert "Your edits are saved" in people.run("alice", "policy edit --yes", ends=7).text
+    assert "Your edits are saved" in people.run("alice", "policy edit --yes", exit_code=7).text
 
 
 @pytest.mark.parametrize("why", ["TEXT", "\N{RIGHT-TO-LEFT OVERRIDE}lost"])
 def test_the_reason_of_a_block_is_read_like_any_other(people: CliOrg, why: str) -> None:
-    assert people.refused("alice", f"key block dan --reason {why} --yes", ends=2).code == "usage.arguments"
+    assert (
+        people.refused("alice", f"key block dan --reason {why} --yes", exit_code=2).code == "usage.arguments"
+    )

@@ -22,20 +22,20 @@ def invite_two(team: ProcessOrg) -> dict[str, str]:
 
 
 def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: ProcessOrg) -> None:
-    lines, own = invite_two(team), team.machine("alice") / ".ssh" / "id_ed25519"
+    lines, own = invite_two(team), team.computer("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
     make_key(own)
     waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
     assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
     assert waiting["key"] in run("ssh-keygen", "-l", "-f", own)
 
-    assert team.run("thief", f"join {lines['alice']} {PLAIN}", ends=3).code == "invitation.used"
-    assert team.run("bob", f"join {lines['bob']} --yes", ends=2).code == "usage.no_terminal"
-    assert team.run("bob", f"join {lines['bob']} --key {own} --yes", ends=3).code == "key.taken"
-    (team.machine("bob") / "secret").write_text("correct horse\n")
-    (team.machine("bob") / "secret").chmod(0o600)
-    (team.machine("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
-    with (team.machine("bob") / "line").open() as line:
+    assert team.run("thief", f"join {lines['alice']} {PLAIN}", exit_code=3).code == "invitation.used"
+    assert team.run("bob", f"join {lines['bob']} --yes", exit_code=2).code == "usage.no_terminal"
+    assert team.run("bob", f"join {lines['bob']} --key {own} --yes", exit_code=3).code == "key.taken"
+    (team.computer("bob") / "secret").write_text("correct horse\n")
+    (team.computer("bob") / "secret").chmod(0o600)
+    (team.computer("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
+    with (team.computer("bob") / "line").open() as line:
         bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
     assert bob.stdout is not None
     assert any("Waiting for alice to sign" in line for line in bob.stdout)
@@ -60,12 +60,12 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
         joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
         team.finish(bob)
     assert "failed. To start your agent manually: quorumseal agent run" in joined
-    gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", ends=None)
+    gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", exit_code=None)
     assert "is not loaded in an ssh-agent" in gone.text
 
 
 def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
-    lines, stick = invite_two(team), team.machine("stick")
+    lines, stick = invite_two(team), team.computer("stick")
     team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
     team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
     team.run("alice", f"submit {stick}/keys")
@@ -78,18 +78,18 @@ def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
 
 
 def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team: ProcessOrg) -> None:
-    team.found()
+    team.create_organization()
     code = team.run("alice", "policy show --json").json["code"]
     for name, option in (("ida", "--auditor"), ("ci", "")):
         line = team.run(OPERATOR, f"coordinator invite {name} {option} --json").json["invitation"]
         joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
         assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
     keys = team.run("ci", "join --json").json
-    assert team.run("ci", "policy edit --add ci --yes", ends=3).code == "proposal.not_yours"
+    assert team.run("ci", "policy edit --add ci --yes", exit_code=3).code == "proposal.not_yours"
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
 
     adding = "policy edit --add ci=builders --machine --yes"
-    assert team.run("alice", adding, ends=3).code == "enrollment.uncompared"
+    assert team.run("alice", adding, exit_code=3).code == "enrollment.uncompared"
     proposed = team.run("alice", f"{adding} --key {keys['key']}").text
     assert all(
         text in proposed for text in (keys["key"], keys["agent_key"], "It is waiting for bob or carol")
@@ -101,9 +101,9 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
 
 
 def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     trust = team.run("alice", "policy show --trust").out
-    team.run("alice", f"fetch --log {team.machine('next')}/log")
+    team.run("alice", f"fetch --log {team.computer('next')}/log")
     team.stop()
     assert "Every part of this policy can be changed" in team.run("bob", "policy show").text
     place = f"--address {team.address} --listen {team.address}"
@@ -113,18 +113,18 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Proc
     team.serve("next")
     assert "The current log ends" in team.run("alice", f"join {lines['alice']} --yes").text
     assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
-    assert team.run("carol", f"join {lines['carol']} --new-key", ends=2).code == "usage.home"
+    assert team.run("carol", f"join {lines['carol']} --new-key", exit_code=2).code == "usage.home"
     team.run("carol", f"join {lines['carol']}")
     team.release("1.1")
     assert json.loads(team.run("alice", "policy show --trust").out)["root"] == json.loads(trust)["root"]
 
 
 def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_log(team: ProcessOrg) -> None:
-    invitation = team.found().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    invitation = team.create_organization().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     key = team.run("dave", f"join {invitation} --new-key --no-passphrase --yes --json").json["key"]
     proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
     team.run("bob", f"policy sign {proposed.json['proposal']} --yes")
-    team.run("bob", f"fetch --log {team.machine('next')}/log")
+    team.run("bob", f"fetch --log {team.computer('next')}/log")
     team.stop()
     place = f"--address {team.address} --listen {team.address}"
     lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
@@ -136,7 +136,7 @@ def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_l
 
 
 def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: ProcessOrg) -> None:
-    team.found().run("alice", f"fetch --log {team.machine('next')}/short")
+    team.create_organization().run("alice", f"fetch --log {team.computer('next')}/short")
     # A block is not an outcome, so the proposal for the new log does not reveal that the block is missing.
     team.run("bob", "key block carol --yes")
     team.stop()
@@ -146,13 +146,13 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     ]
     team.serve("next")
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
-        refused = team.run("bob", line, ends=3)
+        refused = team.run("bob", line, exit_code=3)
         assert refused.code == "log.behind"
         assert refused.text.endswith(
             "export your copy, run: [log.behind] quorumseal fetch --log log.transfer"
         )
     team.run("bob", "fetch --log log.transfer")
-    team.give("next", team.machine("bob") / "log.transfer")
+    team.copy_to("next", team.computer("bob") / "log.transfer")
     team.stop("next")
     lines = team.run("next", "coordinator restore log.transfer --new-log --no-status --json").json[
         "invitations"

@@ -10,35 +10,35 @@ pytestmark = pytest.mark.slow
 
 
 def test_a_file_is_checked_before_anybody_has_joined(team: ProcessOrg) -> None:
-    file = team.machine(OPERATOR) / "policy.toml"
+    file = team.computer(OPERATOR) / "policy.toml"
     file.write_text(FILE)
     assert (
         "policy.toml can be used to create the organization acme"
         in team.run(OPERATOR, "policy check policy.toml").text
     )
     file.write_bytes(b"\xff\x1b[2J")
-    assert team.run(OPERATOR, "policy check policy.toml", ends=3).code == "policy.mistake"
+    assert team.run(OPERATOR, "policy check policy.toml", exit_code=3).code == "policy.mistake"
 
 
 def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None:
-    team.found()
-    file, text = team.machine("alice") / "policy.toml", team.run("alice", "policy show --toml").out
+    team.create_organization()
+    file, text = team.computer("alice") / "policy.toml", team.run("alice", "policy show --toml").out
     file.write_text(text)
-    assert team.run("alice", "policy edit policy.toml --yes", ends=3).code == "policy.unchanged"
+    assert team.run("alice", "policy edit policy.toml --yes", exit_code=3).code == "policy.unchanged"
     file.write_text(text.replace("release = 1, ", ""))
     [difference] = team.run("alice", "policy check policy.toml --json").json["differences"]
     assert (difference["about"], difference["weakens"]) == ("release", True)
-    assert team.run("alice", "policy edit policy.toml", ends=2).code == "usage.no_terminal"
+    assert team.run("alice", "policy edit policy.toml", exit_code=2).code == "usage.no_terminal"
 
     team.environment = {"VISUAL": "sed -i s/3bd/soon/"}
-    assert "Your edits are saved" in team.run("bob", "policy edit --yes", ends=3).text
+    assert "Your edits are saved" in team.run("bob", "policy edit --yes", exit_code=3).text
     team.environment = {"VISUAL": "sed -i s/3bd/5bd/"}
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     team.run("alice", "policy edit policy.toml --yes")
-    assert team.run("carol", "policy sign --yes", ends=3).code == "proposal.several"
+    assert team.run("carol", "policy sign --yes", exit_code=3).code == "proposal.several"
     assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
-    assert team.run("carol", f"policy sign {longer[:-1]} --yes", ends=3).code == "proposal.unknown"
+    assert team.run("carol", f"policy sign {longer[:-1]} --yes", exit_code=3).code == "proposal.unknown"
     signed = team.run("carol", f"policy sign {longer} --yes").text
     assert "interrupts these open requests: widget@1.0" in signed
     shown = team.run("alice", "policy show --json").json
@@ -46,7 +46,7 @@ def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None
 
 
 def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> None:
-    team.found().release("1.0")
+    team.create_organization().release("1.0")
     for member in "alice", "bob":  # Their replicas are the evidence that 1.0 predates the theft.
         team.run(member, "list")
     theft = datetime.now(UTC).isoformat()
@@ -59,15 +59,15 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     new = team.run("carol-new", f"join {line} --no-passphrase --yes --json").json["key"]
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
-    assert "The assumed time of the theft is" in team.run("alice", "policy sign", ends=2).text
-    assert team.run("alice", "policy sign --yes", ends=3).code == "enrollment.uncompared"
+    assert "The assumed time of the theft is" in team.run("alice", "policy sign", exit_code=2).text
+    assert team.run("alice", "policy sign --yes", exit_code=3).code == "enrollment.uncompared"
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert (new in drafted, thiefs in drafted, "It is waiting for bob." in drafted) == (True, False, True)
     pasted = drafted.rpartition("quorumseal ")[2]
     name, option, since = pasted.split()[2:]
     assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
     for doubt in "--since 2020-01-01", f"--key {thiefs}":
-        assert team.run("bob", f"policy sign {name} {doubt} --yes", ends=3).code == "proposal.unsafe"
+        assert team.run("bob", f"policy sign {name} {doubt} --yes", exit_code=3).code == "proposal.unsafe"
     signed = team.run("bob", f"{pasted} --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
     assert (team.state("1.0"), team.state("1.1")) == ("published", "revoked")
@@ -75,8 +75,8 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
 
 
 def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(team: ProcessOrg) -> None:
-    team.found()
-    assert team.run("alice", "key block carl --yes", ends=3).code == "key.unknown"
+    team.create_organization()
+    assert team.run("alice", "key block carl --yes", exit_code=3).code == "key.unknown"
     assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
     team.sign_proposal("bob")
@@ -84,7 +84,7 @@ def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(tea
 
 
 def test_in_a_root_of_two_keys_rotate_and_a_spare_one_replaces_a_lost_laptop(team: ProcessOrg) -> None:
-    team.found({"alice": "engineering", "bob": "security"})
+    team.create_organization({"alice": "engineering", "bob": "security"})
     made = []
     for option in ("", "", "--spare"):
         made.append(team.run("bob", f"key rotate {option} --no-passphrase --yes --json").json)

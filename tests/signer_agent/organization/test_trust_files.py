@@ -10,7 +10,7 @@ from tests.harness.in_memory_org import InMemoryOrg
 
 def test_no_trust_file_is_issued_from_a_log_that_the_coordinator_has_frozen(people: CliOrg) -> None:
     people.link.org = org = InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 2 * DAY)
-    refused = people.run("dan", "policy show --trust", ends=7)
+    refused = people.run("dan", "policy show --trust", exit_code=7)
     assert (refused.out, "[status.stale]" in refused.text) == ("", True)
 
     org.wait(2 * DAY)

@@ -12,17 +12,19 @@ from quorumseal.rules.notes import Evidence, RequestNotes, decision_notes, requi
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
-from tests.harness.in_memory_org import ASKERS, QUORUM
+from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.web import page, serving
 
 START, APPROVE = f"request widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
 CHECKED = (
-    rule("release", (need("engineering"), need("security", 1, "scan")), ASKERS, waivable=names("scan")),
+    rule(
+        "release", (need("engineering"), need("security", 1, "scan")), REQUESTER_ROLES, waivable=names("scan")
+    ),
 )
 
 
 def approval_of(people: CliOrg) -> Approval:
-    decision = people.cases()[-1].ceremony.decisions[-1].decision
+    decision = people.ceremony_states()[-1].ceremony.decisions[-1].decision
     assert isinstance(decision, Approval)
     return decision
 
@@ -31,7 +33,7 @@ def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(p
     people.run("rita", START)
     assert "is waiting for carol or dan" in people.run("alice", APPROVE, "yes").text
     assert "its bundle is published" in people.run("carol", f"{APPROVE} --yes").text
-    assert "already approved" in people.refused("carol", f"{APPROVE} --yes", ends=0).text
+    assert "already approved" in people.refused("carol", f"{APPROVE} --yes", exit_code=0).text
     assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
 
 
@@ -55,7 +57,7 @@ def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
 @pytest.mark.parametrize(("typed", "ends"), [(["y", ""], 3), ([""], 3), ([], 2)])
 def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: int) -> None:
     people.run("rita", START)
-    people.refused("alice", APPROVE, *typed, ends=ends)
+    people.refused("alice", APPROVE, *typed, exit_code=ends)
 
 
 def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) -> None:
@@ -92,22 +94,22 @@ def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
 
 
 def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: CliOrg) -> None:
-    first = people.org.ask()
+    first = people.org.submit_request()
 
     def swap() -> str:
         people.org.reject(first, "rita")
-        people.org.ask(artifacts=(subject(content=b"evil"),))
+        people.org.submit_request(artifacts=(subject(content=b"evil"),))
         return "yes"
 
-    assert people.run("alice", APPROVE, swap, ends=3).code == "ceremony.cancelled"
+    assert people.run("alice", APPROVE, swap, exit_code=3).code == "ceremony.cancelled"
     assert people.signers() == []
 
 
 def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> None:
-    first = people.org.ask()
+    first = people.org.submit_request()
     people.run("alice", "review widget@1.0")
     people.org.reject(first, "rita")
-    people.org.ask(action="break-glass")
+    people.org.submit_request(action="break-glass")
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == "review.other"
     people.paste("alice", answer)
@@ -115,18 +117,21 @@ def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> 
 
 
 def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) -> None:
-    first, second = people.org.ask(), people.org.ask("bob", artifacts=(subject(content=b"evil"),))
-    answer = people.refused("alice", f"{APPROVE} --yes", ends=2)
+    first, second = (
+        people.org.submit_request(),
+        people.org.submit_request("bob", artifacts=(subject(content=b"evil"),)),
+    )
+    answer = people.refused("alice", f"{APPROVE} --yes", exit_code=2)
     assert all(f"--request {request.digest[7:19]}" in answer.text for request in (first, second))
     assert first.digest[7:19] in people.paste("alice", people.run("alice", "list")).out.splitlines()[-1]
     people.paste("alice", people.refused("alice", f"{APPROVE} --request {first.digest[7:19]} --yes"))
-    assert [len(ceremony_state.ceremony.decisions) for ceremony_state in people.cases()] == [1, 0]
+    assert [len(ceremony_state.ceremony.decisions) for ceremony_state in people.ceremony_states()] == [1, 0]
 
 
 def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
     people.org.release()
-    people.org.ask(action="revoke")
-    people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", ends=2)
+    people.org.submit_request(action="revoke")
+    people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", exit_code=2)
 
 
 @pytest.mark.parametrize(
@@ -144,13 +149,13 @@ def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
 ) -> None:
     people.org.release()
     asked = people.force(**changes)
-    assert people.refused("alice", f"approve widget@{asked.version}", ends=3).code == code
+    assert people.refused("alice", f"approve widget@{asked.version}", exit_code=3).code == code
 
 
 def test_an_image_is_not_approved_as_a_file(people: CliOrg) -> None:
     people.build(manifest := b'{"layers": [{"digest": "sha256:00"}]}')
     assert people.refused("rita", START).code == "artifact.image_manifest"
-    people.org.ask(artifacts=(subject(content=manifest),))
+    people.org.submit_request(artifacts=(subject(content=manifest),))
     assert people.refused("alice", f"{APPROVE} --yes").code == "artifact.image_manifest"
 
 
@@ -169,7 +174,7 @@ def test_a_waived_check_is_a_warning_and_is_not_stated(people: CliOrg) -> None:
     assert approval_of(people).checks == set()
 
 
-@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), ASKERS),))
+@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), REQUESTER_ROLES),))
 def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,7 +186,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))
-    people.org.ask(artifacts=(subject(), subject("other", b"other")))
+    people.org.submit_request(artifacts=(subject(), subject("other", b"other")))
     assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
@@ -190,12 +195,12 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     assert not Path(seen["quotes"][0]).parent.exists()
 
 
-@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), ASKERS),))
+@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), REQUESTER_ROLES),))
 def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
-    people.org.ask()
+    people.org.submit_request()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
     assert (refused.code, "could not run these checks: tests" in refused.text) == ("review.checks", True)
@@ -232,13 +237,13 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOr
     assert {path.name: path.read_bytes() for path in (people.directory / "saved").iterdir()} == {
         "1-.git_hooks_post-merge": b"hook"
     }
-    people.run("alice", "review widget@1.0 --evidence-to saved", ends=2)
+    people.run("alice", "review widget@1.0 --evidence-to saved", exit_code=2)
 
 
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
     assert "You have no veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
-    people.refused("alice", "reject widget@1.0 --reason Flaky --yes", ends=0)
+    people.refused("alice", "reject widget@1.0 --reason Flaky --yes", exit_code=0)
     assert people.refused("alice", f"{APPROVE} --yes").code == "decision.final"
     assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
@@ -247,18 +252,18 @@ def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: CliO
     people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
     assert "If no one vetoes it" in people.run("carol", f"{APPROVE} --yes").text
     people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")
-    people.run("alice", "wait widget@1.0", ends=3)
+    people.run("alice", "wait widget@1.0", exit_code=3)
 
 
 def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:
     people.run("rita", f"{START} --reason Urgent")
     people.run("rita", "fetch --log log.transfer")
     line = f"{APPROVE} --yes --from log.transfer --out signed.transfer"
-    answer = people.refused("alice", line, ends=0)
-    assert "already approved" in people.refused("alice", line, ends=0).text
+    answer = people.refused("alice", line, exit_code=0)
+    assert "already approved" in people.refused("alice", line, exit_code=0).text
     assert people.signers() == []
     people.paste("rita", answer)
     assert people.signers() == ["alice"]
     people.run("dan", "reject widget@1.0 --reason No --yes --from log.transfer --out late.transfer")
     people.run("carol", f"{APPROVE} --yes")
-    assert "could not be submitted" in people.run("rita", "submit late.transfer", ends=3).text
+    assert "could not be submitted" in people.run("rita", "submit late.transfer", exit_code=3).text

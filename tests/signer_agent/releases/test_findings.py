@@ -16,7 +16,7 @@ from signer_agent.review.log_findings import (
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, HOUR, rule, subject
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES
 
 
 def found(people: CliOrg, version: str = "1.0") -> str:
@@ -60,11 +60,11 @@ def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
 
 
 def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
-    people.org.reject(people.org.ask(artifacts=(subject(content=b"first"),)), "rita")
-    asked = people.org.ask()
+    people.org.reject(people.org.submit_request(artifacts=(subject(content=b"first"),)), "rita")
+    asked = people.org.submit_request()
     assert found(people) == "fact:earlier-request"
     people.org.reject(asked, "carol")
-    people.org.ask()
+    people.org.submit_request()
     assert found(people) == "warning:rejected-before fact:earlier-request"
 
 
@@ -85,12 +85,12 @@ def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missi
     assert found(people) == "warning:evidence-missing"
 
 
-@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, ASKERS, lasts=HOUR)))
+@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, REQUESTER_ROLES, lasts=HOUR)))
 def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="hold")
     people.org.wait(2 * HOUR)
-    people.org.ask(version="1.1", artifacts=(subject(),))
+    people.org.submit_request(version="1.1", artifacts=(subject(),))
     people.org.release("2.0")
     people.org.release("2.0", "revoke")
     people.force(version="2.1", artifacts=(subject(), subject("other", b"2.0")), lifts={"sha256:" + "1" * 64})
@@ -103,8 +103,10 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
 def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
     """A different registry is a warning without the previous release, but a critical finding with it."""
     alarm = Finding(code="other-registry", mark=Severity.CRITICAL, says="Another registry")
-    asked, signed = people.org.ask(), attach(write_findings([alarm]))
-    ceremony_state = people.org.case(people.org.approve(asked, "alice", notes={"findings": signed.digest}))
+    asked, signed = people.org.submit_request(), attach(write_findings([alarm]))
+    ceremony_state = people.org.ceremony_state_of(
+        people.org.approve(asked, "alice", notes={"findings": signed.digest})
+    )
     attached = AttachmentSet({signed.digest: signed})
     for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.CRITICAL])):
         assert [

@@ -22,14 +22,14 @@ def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
 
 
 def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> None:
-    people.org.ask()
-    people.org.approve(people.org.ask(version="2.0"), "alice")
+    people.org.submit_request()
+    people.org.approve(people.org.submit_request(version="2.0"), "alice")
     people.org.release("3.0")
     people.org.release("4.0")
     assert listed(people, "bob") == ["1.0", "2.0", "4.0", "3.0"]
     assert listed(people, "carol", "--limit 2") == ["1.0", "2.0"]
     assert listed(people, "bob", "gadget") == []
-    people.run("bob", "list gizmo", ends=2)
+    people.run("bob", "list gizmo", exit_code=2)
 
 
 @pytest.mark.slow
@@ -46,7 +46,7 @@ def test_a_longer_log_is_not_read_more(people: CliOrg, monkeypatch: pytest.Monke
         people.link.org = org
         for minor in range(releases):
             org.release(f"0.{minor}")
-        org.ask()
+        org.submit_request()
         people.run(who, "list")
         counts.append(0)
         with monkeypatch.context() as patch:
@@ -60,7 +60,7 @@ def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
         reason = Attachment.of(f"Why {version}".encode(), salt=bytes(SALT_BYTES))
         people.link.attachments[reason.digest] = reason
         notes = RequestNotes(deadline=people.org.now + DAY, reason=reason.digest)
-        people.org.ask(version=version, notes=notes.to_json())
+        people.org.submit_request(version=version, notes=notes.to_json())
     shown = people.run("bob", "list --json").json["releases"]
     assert [record["requests"][0]["reason"] for record in shown] == ["Why 1.0", "Why 2.0"]
     assert people.link.calls.count("attachments") == 1
@@ -73,35 +73,35 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: C
     for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.transfer"):
         assert "copy of the log ends at" in people.run("bob", line).err
     assert not people.run("bob", "list --json").json["current"]
-    people.run("bob", "wait widget@1.0 --timeout 0", ends=7)
-    people.run("bob", "fetch widget@1.0", ends=7)
+    people.run("bob", "wait widget@1.0 --timeout 0", exit_code=7)
+    people.run("bob", "fetch widget@1.0", exit_code=7)
 
 
 def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> None:
-    people.org.approve(people.org.ask())
-    people.org.ask(version="2.0")
-    people.org.reject(people.org.ask(version="3.0"), "carol")
-    people.run("rita", "wait widget@1.0 --timeout 0", ends=5)
+    people.org.approve(people.org.submit_request())
+    people.org.submit_request(version="2.0")
+    people.org.reject(people.org.submit_request(version="3.0"), "carol")
+    people.run("rita", "wait widget@1.0 --timeout 0", exit_code=5)
     people.run("bob", "wait widget@1.0")
-    people.run("bob", "wait widget@2.0 --timeout 0.1", ends=5)
-    people.run("bob", "wait widget@3.0", ends=3)
-    assert people.run("bob", "wait widget@4.0", ends=3).code == "release.unknown"
+    people.run("bob", "wait widget@2.0 --timeout 0.1", exit_code=5)
+    people.run("bob", "wait widget@3.0", exit_code=3)
+    assert people.run("bob", "wait widget@4.0", exit_code=3).code == "release.unknown"
 
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
 @pytest.mark.parametrize("to", ["", "--to 'new directory'"])
 def test_fetch_ends_with_a_command_that_verifies(people: CliOrg, action: str, waits: int, to: str) -> None:
     people.org.release(action=action)
-    people.run("bob", "wait widget@1.0", ends=waits)
+    people.run("bob", "wait widget@1.0", exit_code=waits)
     assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
 
 
 def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="revoke")
-    people.org.ask(version="2.0")
-    people.run("bob", "fetch widget@2.0", ends=5)
-    people.paste("bob", people.run("bob", "fetch widget@1.0", ends=4))
+    people.org.submit_request(version="2.0")
+    people.run("bob", "fetch widget@2.0", exit_code=5)
+    people.paste("bob", people.run("bob", "fetch widget@1.0", exit_code=4))
     assert {path.name for path in people.directory.iterdir()} == {ARTIFACT, "status.json"}
 
 
@@ -131,7 +131,7 @@ def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: st
         "garbage": {"status": GOOD},
     }
     people.link.change_published = lambda honest: replace(honest, **changes[lie])
-    people.run("rita", "fetch widget@1.0", ends=ends)
+    people.run("rita", "fetch widget@1.0", exit_code=ends)
     assert [path.name for path in people.directory.iterdir()] == [ARTIFACT]
 
 
@@ -141,7 +141,7 @@ def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
     org, calls = people.org, people.link.calls
     for version in "123456":
         notes = RequestNotes(deadline=org.now + DAY, reason="sha256:" + 64 * version)
-        org.approve(org.ask(version=version, notes=notes.to_json()))
+        org.approve(org.submit_request(version=version, notes=notes.to_json()))
     clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
     monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
     monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # Force a separate RPC per record.
@@ -159,7 +159,7 @@ def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> N
     people.link.proposals = [people.org.propose("", log=witnessed_log(origin="log.acme.example/2"))]
     people.run("bob", "list")
     line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
-    assert people.run("bob", f"join {line} --code 0000 --yes", ends=3).code == "join.code"
+    assert people.run("bob", f"join {line} --code 0000 --yes", exit_code=3).code == "join.code"
     assert len(people.link.proposals) == 1
 
 

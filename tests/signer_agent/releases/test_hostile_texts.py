@@ -42,7 +42,7 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
         "approve widget@1.0 other --yes": 3,
         "reject widget@1.0 --reason No --yes": 0,
     }
-    answers = [people.run("alice", line, ends=ends) for line, ends in commands.items()]
+    answers = [people.run("alice", line, exit_code=ends) for line, ends in commands.items()]
     answers += [people.run("alice", f"audit query {query}") for query in ("releases", "approvals")]
     lines = [line for result in answers for line in (result.out + result.err).split("\n")]
     assert all(line.isprintable() for line in lines)

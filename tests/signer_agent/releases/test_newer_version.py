@@ -47,12 +47,12 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
     assert "This version cannot read the settings" in people.run("carol", "policy show").text
     assert "The review is incomplete" in people.run("carol", "review widget@1.0").text
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
-    assert people.cases()[-1].ending is EndReason.REJECTED
+    assert people.ceremony_states()[-1].ending is EndReason.REJECTED
 
     people.run("rita", "hold widget@0.9 --reason Suspicious. --yes")
     for name in ("alice", "carol"):
         people.run(name, "approve widget@0.9 --yes")
-    assert people.cases("0.9")[-1].is_witnessed
+    assert people.ceremony_states("0.9")[-1].is_witnessed
 
     for name in ("alice", "bob"):
         people.run(name, "key block dan --yes")
@@ -67,12 +67,12 @@ def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approv
 
 
 def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: CliOrg) -> None:
-    request = people.org.ask()
+    request = people.org.submit_request()
     people.org.declare(Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1})
     assert "cannot read the signed notes" in people.run("alice", "show widget@1.0").text
     for name in ("alice", "carol"):
         people.paste(name, people.refused(name, "approve widget@1.0 --yes"))
-    assert people.cases()[-1].is_committed
+    assert people.ceremony_states()[-1].is_committed
 
 
 def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: CliOrg) -> None:
@@ -88,8 +88,8 @@ def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     for name in ("alice", "carol"):
         org.force("statement", approval(name, unreadable, org.now, ROLES).to_json(), unreadable)
     org.force("commit", None, unreadable)
-    org.look()
-    request = org.ask()
+    org.cosign_checkpoint()
+    request = org.submit_request()
     inputs = build_inspection_input(
         people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path)
     )
@@ -101,4 +101,4 @@ def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:
     doctor = f"doctor --home {people.laptops.home('rita').directory}"
     people.run("rita", doctor)
     people.org.change_by_newer_version()
-    assert "Upgrade Quorumseal on this computer" in people.run("rita", doctor, ends=3).text
+    assert "Upgrade Quorumseal on this computer" in people.run("rita", doctor, exit_code=3).text

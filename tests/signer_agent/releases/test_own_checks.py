@@ -29,13 +29,16 @@ def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_
 
 
 def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg) -> None:
-    people.org.ask()
-    answer = people.refused("alice", f"{APPROVE} --yes --role engineering --role security", ends=2)
+    people.org.submit_request()
+    answer = people.refused("alice", f"{APPROVE} --yes --role engineering --role security", exit_code=2)
     assert "You cannot approve this request for the security role" in answer.text
 
 
 def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: CliOrg) -> None:
-    request, error = people.org.ask(), UserFacingError("job.token", "The token is forged", "Reject it.")
+    request, error = (
+        people.org.submit_request(),
+        UserFacingError("job.token", "The token is forged", "Reject it."),
+    )
     draft = Approval(
         signer="alice", signed_at=now(), request=request.digest, roles=names("engineering"), checks=names("")
     )
@@ -47,26 +50,26 @@ def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(pe
 
 @pytest.mark.parametrize(("typed", "ends"), [(["no"], 3), ([], 2)], ids=["declined", "no terminal"])
 def test_a_rejection_is_signed_only_after_a_confirmation(people: CliOrg, typed: list[str], ends: int) -> None:
-    people.org.ask()
-    people.refused("carol", REJECT, *typed, ends=ends)
+    people.org.submit_request()
+    people.refused("carol", REJECT, *typed, exit_code=ends)
 
 
 def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliOrg) -> None:
-    people.org.reject(people.org.ask(), "dan")
+    people.org.reject(people.org.submit_request(), "dan")
     answer = people.refused("carol", f"{REJECT} --yes")
     assert (answer.code, "dan" in answer.text) == ("ceremony.vetoed", True)
 
 
 def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: CliOrg) -> None:
-    people.org.ask("bob")
+    people.org.submit_request("bob")
     answer = people.refused("rita", REJECT)
     assert (answer.code, "Reject widget" in answer.text) == ("decision.no_role", False)
 
 
 def test_a_revocation_has_no_diff(people: CliOrg) -> None:
     people.org.release()
-    people.org.ask(action="revoke")
-    assert "has no diff" in people.refused("alice", "review widget@1.0 --diff", ends=2).text
+    people.org.submit_request(action="revoke")
+    assert "has no diff" in people.refused("alice", "review widget@1.0 --diff", exit_code=2).text
 
 
 def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
@@ -77,7 +80,7 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
         people.build(b"harmless")
         return files
 
-    people.org.ask()
+    people.org.submit_request()
     monkeypatch.setattr(review, "gather_files", hash_and_replace)
     answer = people.refused("alice", "review widget@1.0 --diff")
     assert (answer.code, "harmless" in answer.text) == ("review.diff", False)
@@ -86,13 +89,13 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
 @pytest.mark.parametrize("name", ["back\\slash.xml", "not-utf8-\udcff.xml"], ids=["backslash", "not UTF-8"])
 def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: CliOrg, name: str) -> None:
     people.build(b"report", f"reports/{name}")
-    answer = people.refused("rita", f"request widget@1.0 {ARTIFACT} --evidence reports --yes", ends=2)
+    answer = people.refused("rita", f"request widget@1.0 {ARTIFACT} --evidence reports --yes", exit_code=2)
     assert "is not valid on all operating systems" in answer.text
 
 
 def test_a_review_without_a_temporary_directory_says_what_to_do(
     people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    people.org.ask()
+    people.org.submit_request()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
-    assert "change TMPDIR" in people.refused("alice", f"{APPROVE} --yes", ends=2).text
+    assert "change TMPDIR" in people.refused("alice", f"{APPROVE} --yes", exit_code=2).text

@@ -7,7 +7,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, rule
-from tests.harness.in_memory_org import ASKERS, QUORUM, InMemoryOrg
+from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES, InMemoryOrg
 from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
@@ -41,14 +41,14 @@ def open_versions(people: CliOrg) -> list[str]:
 
 def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
     robbed.run("rita", "request --reapprove", "yes")
-    robbed.refused("bob", "request --reapprove", ends=0)
+    robbed.refused("bob", "request --reapprove", exit_code=0)
     assert open_versions(robbed) == ["2.0", "3.0"]
-    robbed.refused("rita", "approve --reapprove archive", ends=0)
+    robbed.refused("rita", "approve --reapprove archive", exit_code=0)
     robbed.run("bob", "approve --reapprove archive", "yes")
-    robbed.refused("bob", "approve --reapprove archive", ends=0)
+    robbed.refused("bob", "approve --reapprove archive", exit_code=0)
     records = robbed.run("carol", "approve --reapprove archive --yes --json").json["releases"]
     assert [record["verdict"]["state"] for record in records] == ["published", "published"]
-    robbed.refused("rita", "request --reapprove", ends=0)
+    robbed.refused("rita", "request --reapprove", exit_code=0)
 
 
 def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: CliOrg) -> None:
@@ -57,22 +57,26 @@ def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: Cl
     assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
     robbed.build(GOOD, f"archive/widget@2.0/{ARTIFACT}")
     answer = robbed.run(
-        "bob", "approve --reapprove archive --accept-warnings other-bytes --yes --json", ends=3
+        "bob", "approve --reapprove archive --accept-warnings other-bytes --yes --json", exit_code=3
     )
     assert answer.json["left_out"] == {"widget@2.0": "artifact.other"}
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
 
 
 def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: CliOrg) -> None:
-    robbed.org.ask(version="2.0")
-    robbed.org.ask(version="6.0")
+    robbed.org.submit_request(version="2.0")
+    robbed.org.submit_request(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
-    robbed.run("bob", "approve --reapprove archive", lambda: (robbed.org.ask(version="3.0"), "yes")[1])
+    robbed.run(
+        "bob", "approve --reapprove archive", lambda: (robbed.org.submit_request(version="3.0"), "yes")[1]
+    )
     assert [robbed.signers(version) for version in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
 
 
 @pytest.mark.policy(
-    rules=tuple(rule(action, QUORUM, ASKERS, requester_counts=True) for action in ("release", "revoke"))
+    rules=tuple(
+        rule(action, QUORUM, REQUESTER_ROLES, requester_counts=True) for action in ("release", "revoke")
+    )
 )
 def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: CliOrg) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
@@ -85,12 +89,12 @@ def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: C
 def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: CliOrg) -> None:
     org = people.org
     org.release()
-    lifts = frozenset({org.case(org.release(action="revoke")).chain[-1].entry.digest})
+    lifts = frozenset({org.ceremony_state_of(org.release(action="revoke")).chain[-1].entry.digest})
     head = org.state.witness_state.head
     org.release(by="alice dan", lifts=lifts)
     revoke_dan(org, head)
     assert "This request lifts a revocation" in people.run("rita", "request --reapprove --yes").text
-    assert people.cases()[-1].request.lifts == lifts
+    assert people.ceremony_states()[-1].request.lifts == lifts
     assert "This release has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text
 
 

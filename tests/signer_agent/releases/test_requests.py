@@ -16,11 +16,11 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.system.deadlines import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
-from tests.harness.in_memory_org import ASKERS, QUORUM
+from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES
 from tests.harness.keys import key
 
 START = f"request widget@1.0 {ARTIFACT}"
-COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_counts=True),))
+COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, REQUESTER_ROLES, requester_counts=True),))
 
 
 @COUNTS
@@ -42,11 +42,11 @@ def test_run_again_after_an_interruption_it_doubles_nothing(people: CliOrg, lost
         people.link.take_now(envelope)
 
     line, people.link.take = f"{START} --reason Now --evidence {ARTIFACT} --deadline 2d --yes", lose
-    people.run("alice", line, ends=7)
+    people.run("alice", line, exit_code=7)
     people.link.take = people.link.take_now
     people.run("alice", line)
-    people.refused("alice", line, ends=0)
-    assert (len(people.cases()), people.signers()) == (1, ["alice"])
+    people.refused("alice", line, exit_code=0)
+    assert (len(people.ceremony_states()), people.signers()) == (1, ["alice"])
 
 
 def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_it(people: CliOrg) -> None:
@@ -55,7 +55,7 @@ def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_i
 
     people.link.take = lose
     for _ in range(2):
-        assert people.run("rita", f"{START} --yes", ends=7).code == "coordinator.unreachable"
+        assert people.run("rita", f"{START} --yes", exit_code=7).code == "coordinator.unreachable"
 
 
 @COUNTS
@@ -64,7 +64,7 @@ def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(peo
     for _ in range(2):
         people.run("alice", f"{START} --yes --from log.transfer --out signed.transfer")
     people.run("bob", "submit signed.transfer")
-    assert (len(people.cases()), people.signers()) == (1, ["alice"])
+    assert (len(people.ceremony_states()), people.signers()) == (1, ["alice"])
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,10 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
     assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
     for _ in range(2):
         people.run("rita", f"{START} {new} --supersede --yes")
-    assert [ceremony_state.ending for ceremony_state in people.cases()] == [EndReason.SUPERSEDED, None]
+    assert [ceremony_state.ending for ceremony_state in people.ceremony_states()] == [
+        EndReason.SUPERSEDED,
+        None,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -105,29 +108,29 @@ def test_what_cannot_be_asked_is_refused_before_the_question(
         people.build(GOOD, f"dist/{ARTIFACT}")
         people.build(bytes(16 << 20), "large")
         (people.directory / "link").symlink_to(people.laptops.home("rita").directory / "signing.key")
-    assert people.refused(who, line, ends=ends).code == code
+    assert people.refused(who, line, exit_code=ends).code == code
 
 
 def test_a_directory_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
     people.run("ci", "request widget@1.0 dist --for rita --yes")
-    assert people.cases()[0].request.artifacts == (
+    assert people.ceremony_states()[0].request.artifacts == (
         subject("linux/tool", b"1"),
         subject("macos/tool", b"2"),
     )
     assert "claims to act on behalf of rita" in people.run("alice", "approve widget@1.0 dist --yes").text
     assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
     people.run("rita", "cancel widget@1.0 --yes")
-    assert people.cases()[0].ending is EndReason.CANCELLED
+    assert people.ceremony_states()[0].ending is EndReason.CANCELLED
 
 
 def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: CliOrg) -> None:
-    people.org.ask("bob", version="2.0")
-    people.refused("rita", "request widget@2.0 --yes", ends=2)
+    people.org.submit_request("bob", version="2.0")
+    people.refused("rita", "request widget@2.0 --yes", exit_code=2)
     people.org.release(action="break-glass")
     people.run("rita", "request widget@1.0 --yes")
-    assert people.cases()[-1].request.artifacts == (subject(),)
+    assert people.ceremony_states()[-1].request.artifacts == (subject(),)
     assert "ratification" in people.run("alice", "approve widget@1.0 --yes").text
 
 
@@ -141,14 +144,16 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
     assert "--accept-warnings shared-files" in people.refused("alice", f"{line} --all-files").text
     assert "shared with widget 2.0 and will remain valid" in people.run("alice", line).text
     people.run("carol", "approve widget@1.0 --yes")
-    people.run("rita", "wait widget@1.0", ends=4)
-    people.run("rita", "wait widget@2.0", ends=0)
+    people.run("rita", "wait widget@1.0", exit_code=4)
+    people.run("rita", "wait widget@2.0", exit_code=0)
 
 
 def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: CliOrg) -> None:
     people.org.release()
     people.org.release(action="revoke")
-    assert people.refused("rita", f"request widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
+    assert (
+        people.refused("rita", f"request widget@1.1 {ARTIFACT} --yes", exit_code=4).code == "release.revoked"
+    )
     people.run("rita", f"request widget@1.1 {ARTIFACT} --lift --yes")
     answer = people.refused("alice", "approve widget@1.1 --yes")
     assert "lifts the revocation of widget 1.0, and contains some of the same files" in answer.text
@@ -157,22 +162,22 @@ def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(peo
 def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
     people: CliOrg,
 ) -> None:
-    people.org.ask()
-    deadline = people.cases()[0].deadline
+    people.org.submit_request()
+    deadline = people.ceremony_states()[0].deadline
     answer = people.paste("rita", people.run("rita", "show widget@1.0"))
-    assert len(people.cases()[0].declarations(Reminder)) == 1
+    assert len(people.ceremony_states()[0].declarations(Reminder)) == 1
     assert answer.out.endswith("quorumseal wait widget@1.0\n")
     people.run("rita", "extend widget@1.0 --deadline 2d", "yes")
-    assert people.cases()[0].deadline == deadline + 2 * DAY
+    assert people.ceremony_states()[0].deadline == deadline + 2 * DAY
     assert people.refused("bob", "extend widget@1.0 --deadline 1d").code == "extension.not_allowed"
 
 
 def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: CliOrg) -> None:
     people.org.release(action="break-glass")
-    people.org.ask()
+    people.org.submit_request()
     for _ in range(2):
         people.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
-    assert [len(ceremony_state.declarations(Report)) for ceremony_state in people.cases()] == [1, 0]
+    assert [len(ceremony_state.declarations(Report)) for ceremony_state in people.ceremony_states()] == [1, 0]
 
 
 FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
@@ -191,9 +196,9 @@ FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
 def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
-    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
+    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", exit_code="19:00"))
     planned = plan_times(
-        read_duration(span) if span else None, rule(action, QUORUM, ASKERS), settings, at=FRIDAY
+        read_duration(span) if span else None, rule(action, QUORUM, REQUESTER_ROLES), settings, at=FRIDAY
     )
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
@@ -211,6 +216,6 @@ def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
 @pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
 def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: CliOrg) -> None:
     people.org.release()
-    people.org.ask(action="revoke")
+    people.org.submit_request(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")
     assert "Remove widget@1.0.signatures from" in people.run("carol", "approve widget@1.0 --yes").text

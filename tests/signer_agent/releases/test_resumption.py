@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import RevokedKey
 from quorumseal.rules.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES, SETTINGS
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, ROLES, SETTINGS
 from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
@@ -37,7 +37,7 @@ def left_out(people: CliOrg, who: str, command: str = "approve") -> list[str]:
 
 def drop_rejection(people: CliOrg, who: str) -> None:
     people.link.take = lambda _: None
-    people.run(who, "reject widget@1.0 --reason Broken. --yes", ends=3)
+    people.run(who, "reject widget@1.0 --reason Broken. --yes", exit_code=3)
     people.link.take = people.link.take_now
 
 
@@ -45,7 +45,7 @@ def end_request(people: CliOrg, ending: str) -> None:
     if ending == "policy change":
         people.org.change()
     else:
-        people.org.reject(people.cases()[-1].request, "rita")
+        people.org.reject(people.ceremony_states()[-1].request, "rita")
 
 
 def revoke_dans_key(people: CliOrg, good_until: str) -> None:
@@ -70,25 +70,29 @@ def test_41_requests_continue_with_one_command_per_person_after_somebody_is_remo
     assert listed.out.endswith("quorumseal approve --reapprove\n")
     people.run("alice", "approve --reapprove", "yes")
     for ceremony_state in [*org.state.open_ceremonies.values()]:
-        assert org.case(org.approve(ceremony_state.request, "carol")).is_committed
-    people.refused("rita", "request --reapprove", ends=0)
-    people.refused("alice", "approve --reapprove", ends=0)
+        assert org.ceremony_state_of(org.approve(ceremony_state.request, "carol")).is_committed
+    people.refused("rita", "request --reapprove", exit_code=0)
+    people.refused("alice", "approve --reapprove", exit_code=0)
 
 
 def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: CliOrg) -> None:
     approved.org.change()
     for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
-        answer = approved.run("rita", command, ends=exit_code)
+        answer = approved.run("rita", command, exit_code=exit_code)
         assert "interrupted by a policy change" in answer.text
         assert answer.out.endswith("quorumseal request --reapprove\n")
-    assert "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", ends=0).text
+    assert (
+        "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", exit_code=0).text
+    )
     assert "To resume the request, ask rita to run" in approved.run("alice", "show widget@1.0").text
     assert "Ask alice to renew their approvals" in approved.run("rita", "request --reapprove --yes").text
     assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --reapprove\n")
-    approved.refused("bob", "approve --reapprove --yes", ends=0)
+    approved.refused("bob", "approve --reapprove --yes", exit_code=0)
     approved.run("alice", "approve --reapprove --yes")
 
-    original, renewal = (ceremony_state.ceremony.decisions[0].decision for ceremony_state in approved.cases())
+    original, renewal = (
+        ceremony_state.ceremony.decisions[0].decision for ceremony_state in approved.ceremony_states()
+    )
     expected = replace(require_readable(decision_notes(original)), renews=original.digest)
     assert decision_notes(renewal) == expected
     shown = approved.run("carol", "show widget@1.0").text
@@ -97,7 +101,9 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
 
 
 @pytest.mark.policy(
-    rules=tuple(rule(action, QUORUM, ASKERS, requester_counts=True) for action in ("release", "revoke"))
+    rules=tuple(
+        rule(action, QUORUM, REQUESTER_ROLES, requester_counts=True) for action in ("release", "revoke")
+    )
 )
 @pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--no-approve", [])])
 def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
@@ -107,7 +113,7 @@ def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
     people.run("bob", "revoke widget@1.0 --reason Broken. --yes")
     people.org.change()
     people.run("bob", f"request --reapprove {option}", "yes")
-    assert (people.cases()[-1].ending, people.signers()) == (None, signers)
+    assert (people.ceremony_states()[-1].ending, people.signers()) == (None, signers)
 
 
 def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -> None:
@@ -140,7 +146,7 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
     approved.run("carol", "list")
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     assert "Reject the open request too" in approved.run("carol", "list").text
-    approved.org.approve(approved.cases()[-1].request, "alice dan")
+    approved.org.approve(approved.ceremony_states()[-1].request, "alice dan")
     for _ in range(2):
         assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text
 
@@ -176,17 +182,17 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
         refused = approved.refused("carol", "approve widget@1.0 --yes")
         assert "carol rejected these files, but that rejection is not in the log" in refused.text
         approved.paste("carol", refused)
-    assert approved.cases()[-1].is_committed
+    assert approved.ceremony_states()[-1].is_committed
     assert "rejection" not in approved.run("carol", "list").text
 
 
 def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: CliOrg) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "policy change")
-    approved.org.ask("ci", on_behalf_of="carol")
+    approved.org.submit_request("ci", on_behalf_of="carol")
     approved.run("carol", "reject widget@1.0 --reason Malware. --yes")
     approved.run("carol", "list")
-    approved.org.approve(approved.org.ask("rita"), "alice dan")
+    approved.org.approve(approved.org.submit_request("rita"), "alice dan")
     assert "never reached the log, and the request was APPROVED" in approved.run("carol", "list").text
 
 
@@ -213,7 +219,7 @@ def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
 ) -> None:
     drop_rejection(approved, who)
     approved.org.change()
-    approved.org.resume(approved.cases()[-1].request)
+    approved.org.resume(approved.ceremony_states()[-1].request)
     approved.run(who, "reject widget@1.0 --reason Broken. --yes")
     assert "rejection" not in approved.run(who, "list").text
 
@@ -222,7 +228,7 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
     drop_rejection(approved, "rita")
     approved.org.change()
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
-    approved.org.approve(approved.cases()[-1].request)
+    approved.org.approve(approved.ceremony_states()[-1].request)
     assert "APPROVED" not in approved.run("rita", "list").text
 
 
@@ -232,7 +238,7 @@ def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliO
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     revoke_dans_key(people, good_until)
-    people.org.resume(people.cases()[-1].request)
+    people.org.resume(people.ceremony_states()[-1].request)
     assert "may have been compared with" in people.refused("alice", "approve --reapprove --yes").text
 
 
@@ -243,10 +249,10 @@ def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: C
     for name in ("alice", "dan"):
         org.force("statement", approval(name, unreadable, org.now, ROLES).to_json(), unreadable)
     org.force("commit", None, unreadable)
-    org.look()
-    org.ask(version="2.0")
+    org.cosign_checkpoint()
+    org.submit_request(version="2.0")
     revoke_dans_key(people, good_until)
-    answer = people.run("rita", "request --reapprove --yes --json", ends=3)
+    answer = people.run("rita", "request --reapprove --yes --json", exit_code=3)
     assert answer.json["left_out"] == {"widget@6.6": "statement.unreadable"}
     assert {ceremony_state.request.version for ceremony_state in org.state.open_ceremonies.values()} == {
         "1.0",
@@ -265,8 +271,10 @@ def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
 
 
 def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_seen_it(people: CliOrg) -> None:
-    people.org.change(rules=(rule("release", (need("engineering", 2), need("security", 2)), ASKERS),))
-    people.org.ask()
+    people.org.change(
+        rules=(rule("release", (need("engineering", 2), need("security", 2)), REQUESTER_ROLES),)
+    )
+    people.org.submit_request()
     people.run("alice", "approve widget@1.0 --yes")
     (people.directory / ARTIFACT).unlink()
     people.run("bob", "approve widget@1.0 --accept-warnings files-missing --reason Trusted. --yes")
@@ -281,7 +289,7 @@ def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_se
 
 def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> None:
     quorum = (replace(need("engineering"), checks=frozenset({"scan"})), need("security"))
-    approved.org.change(rules=(rule("release", quorum, ASKERS),))
+    approved.org.change(rules=(rule("release", quorum, REQUESTER_ROLES),))
     approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.checks"]
 
@@ -293,8 +301,8 @@ def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approve
 
 
 def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: CliOrg) -> None:
-    people.org.ask("dan/spare")
-    people.org.ask("dan", "break-glass", "2.0")
+    people.org.submit_request("dan/spare")
+    people.org.submit_request("dan", "break-glass", "2.0")
     people.org.change()
     answer = people.refused("dan", "request --reapprove --yes")
     assert "You signed the original request with another key" in answer.text
@@ -308,4 +316,4 @@ def test_air_gapped_signers_resume_and_renew_once(approved: CliOrg) -> None:
         for _ in range(2):
             approved.run(who, f"{command} --reapprove --yes --from log.transfer --out {who}.transfer")
         approved.run("bob", f"submit {who}.transfer")
-    assert (len(approved.cases()), approved.signers()) == (2, ["alice"])
+    assert (len(approved.ceremony_states()), approved.signers()) == (2, ["alice"])

@@ -41,7 +41,7 @@ def deliver(laptops: AgentFactory) -> list[tuple[str, str | None]]:
 
 def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory) -> None:
     org = laptops.org
-    asked = org.approve(org.ask(), "alice", notes=NOTES)
+    asked = org.approve(org.submit_request(), "alice", notes=NOTES)
     laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [org.propose("alice")]
     carol = carried(laptops)
     assert carol.state == org.state
@@ -51,10 +51,10 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory
     carol.send(approval("carol", asked, org.now, ROLES), ())
     carol.sync()
     assert deliver(laptops) == deliver(laptops) == [("carol's approval of widget 1.0", None)]
-    assert not org.case(asked).is_witnessed
+    assert not org.ceremony_state_of(asked).is_witnessed
     assert carried(laptops).outbox.undelivered() == []
     deliver(laptops)
-    assert org.case(asked).is_witnessed
+    assert org.ceremony_state_of(asked).is_witnessed
 
 
 def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: AgentFactory) -> None:
@@ -86,7 +86,7 @@ def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requ
     laptops.org.release()
     laptops.synced("rita")
     for number in range(requests):
-        other.ask(version=f"2.{number}")
+        other.submit_request(version=f"2.{number}")
     laptops.link.org = other
     write_log_export(laptops.open("dan"), "log")
     assert code_of(laptops.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
@@ -111,7 +111,7 @@ def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sen
     laptops: AgentFactory,
 ) -> None:
     org = laptops.org
-    asked = org.ask()
+    asked = org.submit_request()
     carried(laptops).send(approval("carol", asked, org.now, ROLES), ())
     laptops.link.take = lambda _: None
     assert deliver(laptops) == [("carol's approval of widget 1.0", "log.withheld")]

@@ -59,7 +59,7 @@ def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
 
 
 def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: AgentFactory) -> None:
-    org, asked = laptops.org, laptops.org.ask()
+    org, asked = laptops.org, laptops.org.submit_request()
     dan, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
     laptops.link.is_down = False
@@ -84,7 +84,7 @@ def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_olde
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This test invents a future schema version."""
-    org, asked, released = laptops.org, laptops.org.ask(), database._MIGRATIONS
+    org, asked, released = laptops.org, laptops.org.submit_request(), database._MIGRATIONS
     service, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
     unsent = service.replica.database.run("SELECT * FROM journal")

@@ -28,7 +28,7 @@ def refusing(code: str) -> Callable[[Envelope], None]:
 
 def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(laptops: AgentFactory) -> None:
     org, link = laptops.org, laptops.link
-    asked, notes = org.ask(), DecisionNotes(reason=REASON.digest).to_json()
+    asked, notes = org.submit_request(), DecisionNotes(reason=REASON.digest).to_json()
     dan, link.is_down = laptops.synced("dan"), True
     with pytest.raises(
         UserFacingError, match=r"Your approval of widget 1\.0 may not have reached the log"
@@ -53,17 +53,17 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
 def test_a_error_ends_all_but_a_rejection(
     laptops: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
 ) -> None:
-    org, asked = laptops.org, laptops.org.ask()
+    org, asked = laptops.org, laptops.org.submit_request()
     dan, laptops.link.take = laptops.synced("dan"), refusing(code)
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == code
     laptops.link.take = org.submit
     dan.sync()
-    assert bool(org.case(asked).ceremony.decisions) == is_sent_again
+    assert bool(org.ceremony_state_of(asked).ceremony.decisions) == is_sent_again
 
 
 def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(laptops: AgentFactory) -> None:
     org, link = laptops.org, laptops.link
-    asked, vetoed = org.ask(), org.ask(version="2.0")
+    asked, vetoed = org.submit_request(), org.submit_request(version="2.0")
     dan, link.is_down = laptops.synced("dan"), True
     stuck = approval("dan", asked, org.now, ROLES)
     code_of(lambda: dan.send(stuck, ()))
@@ -71,14 +71,14 @@ def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(lapto
     link.is_down = False
     link.take = lambda sent: (refusing("coordinator.defect") if sent == stuck else org.submit)(sent)
     dan.sync()
-    assert len(org.case(vetoed).ceremony.decisions) == 1
+    assert len(org.ceremony_state_of(vetoed).ceremony.decisions) == 1
 
 
 @pytest.mark.parametrize("is_parked_in_a_note", [False, True])
 def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
     laptops: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
 ) -> None:
-    org, asked = laptops.org, laptops.org.ask()
+    org, asked = laptops.org, laptops.org.submit_request()
     dan = laptops.synced("dan")
     laptops.link.take = lambda sent: is_parked_in_a_note and org.force("note", sent.to_json(), asked)
     with pytest.raises(UserFacingError) as refused:
@@ -100,7 +100,7 @@ def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
 def test_what_can_no_longer_count_is_dropped_and_said_once(
     laptops: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
 ) -> None:
-    org, asked = laptops.org, laptops.org.ask()
+    org, asked = laptops.org, laptops.org.submit_request()
     dan, laptops.link.take = laptops.synced("dan"), lambda _: None
     assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == "log.withheld"
     org.reject(asked, "rita")

@@ -23,7 +23,7 @@ ORIGIN = "log.acme.example/1"
 
 def test_an_agent_has_the_coordinators_state_and_keeps_it(laptops: AgentFactory) -> None:
     laptops.org.release()
-    laptops.org.ask(version="2.0")
+    laptops.org.submit_request(version="2.0")
     assert laptops.open("dan").sync() == laptops.org.state == laptops.open("dan").state
 
 
@@ -122,7 +122,7 @@ def test_an_entry_of_the_future_is_not_kept(laptops: AgentFactory) -> None:
 
 
 def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
-    dan, asked = laptops.synced("dan"), laptops.org.ask()
+    dan, asked = laptops.synced("dan"), laptops.org.submit_request()
     last = laptops.org.state.open_ceremonies[asked.digest].ceremony.last_entry
     commit = Entry(
         type=EntryType.COMMIT,
@@ -180,9 +180,9 @@ def test_a_second_history_is_proved_and_ends_all_signing(
     laptops: AgentFactory, requests_on_the_other_branch: int
 ) -> None:
     one, other = laptops.org, branch_of(laptops.org)
-    one.approve(one.ask(), "bob")
+    one.approve(one.submit_request(), "bob")
     for number in range(requests_on_the_other_branch):
-        other.ask(version=f"2.{number}")
+        other.submit_request(version=f"2.{number}")
     dan, laptops.link.org = laptops.synced("dan"), other
     assert code_of(dan.sync) == "log.fork"
 
@@ -198,7 +198,7 @@ def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
     thief = branch_of(laptops.org)
     laptops.org.change(log=witnessed_log(by="log/next"))
     laptops.org.log_key, honest = "log/next", laptops.org
-    thief.ask()
+    thief.submit_request()
     dan, laptops.link.org = laptops.synced("dan"), thief
     assert code_of(dan.sync) == "log.proof"
     laptops.link.org = honest
@@ -211,9 +211,9 @@ def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
     laptops: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
 ) -> None:
     other = branch_of(laptops.org)
-    laptops.org.approve(laptops.org.ask(), "bob")
+    laptops.org.approve(laptops.org.submit_request(), "bob")
     for number in range(requests_on_the_other_branch):
-        other.ask(version=f"2.{number}")
+        other.submit_request(version=f"2.{number}")
     dan, laptops.link.org = laptops.synced("dan"), other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
     other.now = max(other.now, dan.state.witness_state.at)
@@ -250,10 +250,10 @@ def test_two_processes_may_read_the_same_entries_at_once(
     def overtake(page: LogPage) -> LogPage:
         if page.is_last == grows_meanwhile:
             if page.is_last:
-                laptops.org.ask(version="2.0")
+                laptops.org.submit_request(version="2.0")
             quick.sync()
             if not page.is_last:
-                laptops.org.ask(version="2.0")
+                laptops.org.submit_request(version="2.0")
         return page
 
     laptops.link.change_page = overtake
@@ -262,7 +262,7 @@ def test_two_processes_may_read_the_same_entries_at_once(
 
 def test_a_command_sees_one_state_while_another_process_reads_on(laptops: AgentFactory) -> None:
     waiting = laptops.synced("dan")
-    laptops.org.ask()
+    laptops.org.submit_request()
     laptops.synced("dan")
     assert ceremonies_of(waiting.history, "widget", "1.0") == []
     laptops.link.calls.clear()

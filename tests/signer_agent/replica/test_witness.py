@@ -10,20 +10,20 @@ from tests.harness.in_memory_org import ROLES
 
 def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: AgentFactory) -> None:
     org = laptops.org
-    asked = org.approve(org.ask(), "alice")
+    asked = org.approve(org.submit_request(), "alice")
     carol = laptops.synced("carol")
     laptops.link.calls.clear()
     state = carol.send(approval("carol", asked, org.now, ROLES), ())
     assert laptops.link.calls == ["submit", "read", "cosign", "read"]
     assert state == org.state
-    assert org.case(asked).is_witnessed
+    assert org.ceremony_state_of(asked).is_witnessed
 
 
 def test_nothing_is_cosigned_that_helps_nobody(laptops: AgentFactory) -> None:
     laptops.synced("dan")
     assert laptops.link.cosigned == []
     laptops.synced("alice")
-    laptops.org.ask()
+    laptops.org.submit_request()
     laptops.synced("alice")
     assert len(laptops.link.cosigned) == 1
 
@@ -50,7 +50,7 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     laptops: AgentFactory, more_entries: int, code: str
 ) -> None:
     org = laptops.org
-    asked = org.ask()
+    asked = org.submit_request()
     without_veto = branch_of(org)
     org.reject(asked, "dan")
     org.release("2.0", witness="")

@@ -25,13 +25,13 @@ def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
 
 def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: AgentFactory) -> None:
     org, reason = laptops.org, Attachment.of(b"looks good", salt=bytes(16))
-    asked, (watch, look) = org.ask(), watching(laptops.open("dan"))
+    asked, (watch, look) = org.submit_request(), watching(laptops.open("dan"))
     assert "quorumseal approve widget@1.0 --home" in look()
     assert (look(), watch.waiting) == ("", ["widget@1.0"])
 
     laptops.link.attachments = {reason.digest: reason}
     org.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
-    org.look()
+    org.cosign_checkpoint()
     assert ("its bundle is published" in look(), watch.waiting) == (True, [])
     laptops.link.is_down = True
     assert laptops.open("dan").attachments([reason.digest])
@@ -40,7 +40,7 @@ def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: Ag
 def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFactory) -> None:
     _, look = watching(laptops.open("rita"))
     look()
-    asked = laptops.org.ask("alice", "break-glass")
+    asked = laptops.org.submit_request("alice", "break-glass")
     assert "The break-glass release of widget 1.0" in look()
     laptops.org.reject(asked, "carol")
     laptops.org.force("note", None, laptops.org.draft(version="never-asked"))

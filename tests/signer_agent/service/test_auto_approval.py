@@ -11,9 +11,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.terminal.screen import Screen
 from signer_agent.service import auto_approval
 from signer_agent.service.auto_approval import AutoApprover
-from tests.harness.agents import AgentFactory, open_laptops
+from tests.harness.agents import AgentFactory, open_agent_factory
 from tests.harness.documents import ARTIFACT, GOOD, names, need, rule, signer, subject
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, InMemoryOrg
 
 BUILT = (need("engineering"), need("builders"))
 
@@ -36,10 +36,10 @@ def approves(
             waivable=names("scan"),
         ),
         rule("revoke", BUILT, "engineering"),
-        rule("break-glass", QUORUM, ASKERS),
+        rule("break-glass", QUORUM, REQUESTER_ROLES),
     )
     signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
-    with open_laptops(directory, rules=rules, signers=signers) as laptops:
+    with open_agent_factory(directory, rules=rules, signers=signers) as laptops:
         asked, home = ask(laptops.org), laptops.home("ci")
         home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
         laptops.org.now = datetime.now(UTC)
@@ -53,16 +53,19 @@ def approves(
 
 
 def has_decided(laptops: AgentFactory, asked: Request) -> bool:
-    return any(decision.decision.signer == "ci" for decision in laptops.org.case(asked).ceremony.decisions)
+    return any(
+        decision.decision.signer == "ci"
+        for decision in laptops.org.ceremony_state_of(asked).ceremony.decisions
+    )
 
 
 def release(org: InMemoryOrg) -> Request:
-    return org.ask("bob")
+    return org.submit_request("bob")
 
 
 def revocation(org: InMemoryOrg) -> Request:
     org.approve(org.approve(release(org), "alice"), "ci", "builders")
-    return org.ask("bob", "revoke")
+    return org.submit_request("bob", "revoke")
 
 
 def ratification(org: InMemoryOrg) -> Request:
@@ -87,7 +90,9 @@ def test_a_machine_approves_only_the_bytes_in_its_own_directory(
 def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
     """The requester chooses the file names, and a consumer sees ``gadget@1.0/NAME`` as just ``NAME``."""
     artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
-    assert not approves(tmp_path, lambda org: org.ask("bob", artifacts=artifacts), built_in=built_in)
+    assert not approves(
+        tmp_path, lambda org: org.submit_request("bob", artifacts=artifacts), built_in=built_in
+    )
 
 
 @pytest.mark.parametrize("ask", [revocation, ratification, lambda org: org.ask("bob", waivers=names("scan"))])

@@ -12,15 +12,15 @@ from tests.harness.in_memory_org import ROLES
 
 
 def swallow_a_veto(laptops: AgentFactory) -> None:
-    asked, laptops.link.take = laptops.org.ask(), lambda _: None
+    asked, laptops.link.take = laptops.org.submit_request(), lambda _: None
     code_of(lambda: laptops.synced("dan").send(rejection("dan", asked, laptops.org.now, ROLES), ()))
 
 
 def fork(laptops: AgentFactory) -> None:
     other = branch_of(laptops.org)
-    laptops.org.ask()
+    laptops.org.submit_request()
     laptops.synced("dan")
-    other.ask(version="2.0")
+    other.submit_request(version="2.0")
     laptops.link.org = other
 
 

@@ -15,13 +15,13 @@ def read_until(process: subprocess.Popen[str], words: str) -> None:
 
 @pytest.mark.slow
 def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: ProcessOrg) -> None:
-    team.found()
-    for file in (team.machine("carol") / ".quorumseal").glob("*.key"):
+    team.create_organization()
+    for file in (team.computer("carol") / ".quorumseal").glob("*.key"):
         if file.name != "agent.key":
             file.unlink()
     running = team.spawn("carol", "agent run", stderr=subprocess.STDOUT)
     read_until(running, "is following the log")
-    assert team.run("carol", "agent run", ends=3).code == "agent.running"
+    assert team.run("carol", "agent run", exit_code=3).code == "agent.running"
 
     team.stop()
     read_until(running, "[coordinator.unreachable]")

@@ -21,7 +21,7 @@ from quorumseal.wire.errors import (
     read_error,
 )
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
-from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.protobuf_conversion import SERVICE
 from quorumseal.wire.transport import CoordinatorTimeBudget
 
 RETRY_SECONDS: Final = 10.0
