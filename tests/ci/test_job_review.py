@@ -76,8 +76,8 @@ class Acme:
         AutoApprover(Screen(StringIO())).approve_matching(self.people.laptops.synced("rita"))
         return "rita" in self.people.signers()
 
-    def check_nobody_approves(self, why: str, *, ends: int = 3) -> None:
-        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=ends)
+    def check_nobody_approves(self, why: str, *, exit_code: int = 3) -> None:
+        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=exit_code)
         assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
         assert not self.machine_approves()
 

@@ -106,7 +106,7 @@ class DatabaseOrg(InMemoryOrg):
     def cosign_checkpoint(self, witnesses: str = "alice") -> None:
         for witness in witnesses.split():
             self.writer.cosign(self.cosignature(witness)).result()
-            super().look(witness)
+            super().cosign_checkpoint(witness)
 
     def adopt(self, proposal: Proposal) -> None:
         self.writer.run(lambda batch: batch.state_machine.adopt_policy(proposal)).result()

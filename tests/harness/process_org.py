@@ -89,7 +89,7 @@ class ProcessOrg:
         return process
 
     def finish(self, process: subprocess.Popen[str], *, exit_code: int | None = 0) -> CommandResult:
-        """Wait for a command, which must print no traceback and exit with ``exit_code``, unless that is None."""
+        """Wait for a command, which must print no traceback and must exit with ``exit_code`` (unless None)."""
         out, err = process.communicate(timeout=MAX_COMMAND_SECONDS)
         answer = CommandResult(process.returncode, out or "", err or "")
         assert "Traceback" not in answer.err, answer.err
@@ -97,7 +97,7 @@ class ProcessOrg:
         return answer
 
     def run(self, machine: str, line: str, *, exit_code: int | None = 0) -> CommandResult:
-        """Run ``quorumseal LINE``, and assert that its exit code is ``exit_code``, unless ``ends`` is None."""
+        """Run ``quorumseal LINE``, and assert that it exits with ``exit_code``, unless that is None."""
         return self.finish(self.spawn(machine, line), exit_code=exit_code)
 
     def serve(self, machine: str = OPERATOR) -> subprocess.Popen[str]:

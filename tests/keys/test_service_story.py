@@ -79,10 +79,12 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, va
         for name in "widget@1.0.quorumseal.json", "status.json", "widget-1.0.tar.gz":
             given.add(keeper / name, name)
 
-    def sign_by(ends: int) -> str:
+    def sign_by(exit_code: int) -> str:
         line = "release-key sign quorumseal-release-key --script sign --key hv:story-release/1#release-1.pem"
         with (keeper / "given.tar").open() as given, (keeper / "signed.tar").open("w") as signed:
-            return team.finish(team.spawn("keeper", line, stdin=given, stdout=signed), exit_code=ends).text
+            return team.finish(
+                team.spawn("keeper", line, stdin=given, stdout=signed), exit_code=exit_code
+            ).text
 
     with vault.sealed():
         assert "is sealed" in sign_by(exit_code=3)

@@ -18,8 +18,8 @@ from tests.harness.operator_cli import (
 )
 
 
-def complaints(*, ends: int) -> list[str]:
-    found = run_operator_command("doctor --json", exit_code=ends).json
+def complaints(*, exit_code: int) -> list[str]:
+    found = run_operator_command("doctor --json", exit_code=exit_code).json
     assert found["healthy"] == (ends == 0)
     return [
         result["says"]

@@ -196,7 +196,7 @@ FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
 def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
-    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", exit_code="19:00"))
+    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
     planned = plan_times(
         read_duration(span) if span else None, rule(action, QUORUM, REQUESTER_ROLES), settings, at=FRIDAY
     )
