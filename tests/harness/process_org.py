@@ -89,7 +89,7 @@ class ProcessOrg:
         return process
 
     def finish(self, process: subprocess.Popen[str], *, exit_code: int | None = 0) -> CommandResult:
-        """Wait for a command, which must print no traceback and must exit with ``exit_code`` (unless None)."""
+        """Wait for a command, which must print no traceback and exit with ``exit_code`` (unless None)."""
         out, err = process.communicate(timeout=MAX_COMMAND_SECONDS)
         answer = CommandResult(process.returncode, out or "", err or "")
         assert "Traceback" not in answer.err, answer.err

@@ -20,7 +20,7 @@ from tests.harness.operator_cli import (
 
 def complaints(*, exit_code: int) -> list[str]:
     found = run_operator_command("doctor --json", exit_code=exit_code).json
-    assert found["healthy"] == (ends == 0)
+    assert found["healthy"] == (exit_code == 0)
     return [
         result["says"]
         for result in found["coordinator"]
