@@ -113,7 +113,9 @@ class MonitoringServer:
             try:
                 replace_file(str(settings.directory.path / _ADDRESS_FILE), self.address.encode())
             except QuorumsealError as failure:
-                _log.warning('"quorumseal doctor" needs the metrics setting to find this server: %s', failure)
+                _log.warning(
+                    'Cannot save the metrics address, so "quorumseal doctor" cannot find it: %s', failure
+                )
 
     def close(self) -> None:
         self._listener.shutdown()

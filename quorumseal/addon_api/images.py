@@ -52,7 +52,10 @@ class ImageLookupFailure(JsonObject):
 
     @property
     def is_unavailable(self) -> bool:
-        """Whether the image was unavailable. If not, the registry returned an unacceptable image."""
+        """Whether the image could not be fetched, for example because it is unknown or the registry is down.
+
+        If this is false, the registry returned an unacceptable image.
+        """
         return self.code in UNAVAILABLE_CODES
 
     def explain(self) -> UserFacingError:

@@ -37,7 +37,10 @@ class LocalFile(JsonObject):
 
     @property
     def key(self) -> str:
-        """The file's key in the inspectors' cache. It covers the name, which affects how a file is parsed."""
+        """The file's key in the inspectors' cache.
+
+        The key includes the file's name, because the name affects how the file is parsed.
+        """
         return hashlib.sha256(f"{self.sha256} {self.name}".encode()).hexdigest()
 
 

@@ -91,7 +91,7 @@ def _refuse_link(path: str) -> None:
 def _walk(top: str) -> Iterator[UnhashedFile]:
     """Yield every file below a directory, and raise an error for any symbolic link or special file.
 
-    Skipping such an entry would be unsafe, because it would be installed without having been hashed.
+    Skipping a link or special file would be unsafe, because it would be installed without having been hashed.
     """
     directories = [(top, "")]
     while directories:

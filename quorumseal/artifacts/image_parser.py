@@ -2,9 +2,10 @@
 """Parses container image indexes, manifests, and configurations, both from registries and from saved images.
 
 Container runtimes disagree about unusual images. Go matches JSON field names in any case, containerd skips
-layers whose media type it does not know, and podman unpacks them. An attacker could use any such difference
-to show approvers one image while users run another. This parser does not model each runtime. It accepts only
-images that all runtimes interpret in the same way, and it returns everything that a runtime could act on.
+layers whose media type it does not know, and podman unpacks them. An attacker could use any difference
+between container runtimes to show approvers one image while users run another. This parser does not model
+each runtime. It accepts only images that all runtimes interpret in the same way, and it returns everything
+that a runtime could act on.
 
 The parser never reads the contents of a layer. Its error messages are clauses in which "it" means the image,
 so callers must name the image first.

@@ -130,7 +130,7 @@ def _read_entry(
     def merge_option(name: str, expected: str | None) -> str | None:
         """Return the entry's value for an option. A manifest cannot override the command line's value."""
         if name in fields and expected not in (None, fields.text(name)):
-            raise fields.invalid_field(name, f"the same value as --{name}")
+            raise fields.invalid_field(name, f"the value that --{name} has on the command line")
         return fields.text(name) if name in fields else expected
 
     is_image = fields.text("type") == "container"

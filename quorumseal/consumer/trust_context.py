@@ -59,7 +59,8 @@ class TrustContext(Frozen):
 def load_trust_context(trust_path: str, status_path: str | None, *, offline: bool) -> TrustContext:
     """Load the trust file, the specified or downloaded status file, and the saved status file.
 
-    If the download fails, the result contains a warning. An invalid status file raises ``UserFacingError``.
+    If the status file cannot be downloaded, the result contains a warning. An invalid status file raises
+    ``UserFacingError``.
     """
     trust = read_trust_file(trust_path)
     if offline:

@@ -104,7 +104,7 @@ def run(options: Options) -> int:
     if options.manifest is not None:
         if options.paths or options.explain:
             reason = "--manifest cannot be combined with paths or --explain"
-            next_step = "Add the files to the manifest, or verify them in a separate command."
+            next_step = "Remove those arguments. To verify more files, add them to the manifest."
             raise UserFacingError("usage.arguments", reason, next_step)
         from quorumseal.consumer.manifest_command import run_manifest
 

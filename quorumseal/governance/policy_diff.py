@@ -270,7 +270,8 @@ def _compare_ci(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 def _compare_unsupported_fields(old_root: Root, new_root: Root) -> Iterator[PolicyChange]:
     """Report changes to the parts of a root of trust that ``policy.toml`` cannot express.
 
-    Quorumseal's agent refuses to sign such a change, but the administrators may have used another program.
+    Quorumseal's agent refuses to sign a change that ``policy.toml`` cannot express, but the administrators
+    may have used another program.
     """
 
     def unsupported_fields(root: Root) -> object:

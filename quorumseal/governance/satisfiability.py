@@ -5,8 +5,8 @@ A policy is unworkable if nothing could be released under it, if the log could n
 administrators could never change it again.
 
 Several functions determine who can request and approve under a rule, and whether the rule's quorum can be
-reached. These functions examine a policy, not a particular request. They assume that every signer is
-willing to approve. A person who has several roles provides only one of the required approvals.
+reached. These functions examine a policy, not a particular request. The quorum calculations assume that every
+signer is willing to approve. A person who has several roles provides only one of the required approvals.
 """
 
 from collections import Counter
@@ -59,7 +59,8 @@ def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[
 def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the signers without whom a rule's quorum cannot be reached.
 
-    Such signers appear in every assignment of signers to roles, so examining one assignment is sufficient.
+    An indispensable signer appears in every assignment of signers to roles, so examining one assignment is
+    sufficient.
     """
     roles_of = {signer.name: signer.roles for signer in signers if can_approve(signer, rule)}
     filled = fill_seats(rule.quorum, roles_of)
@@ -105,7 +106,8 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
 def _check_jobs(config: PolicyConfig) -> None:
     """Check that the machine signer of a CI job can do nothing except request releases.
 
-    The coordinator holds the key of such a signer, so it would gain any other authority that the signer has.
+    The coordinator holds the key of a CI job's machine signer, so the coordinator would gain any other
+    authority that the signer has.
     """
     accounts = config.settings.accounts or ()
     _check_known("[accounts]", [account.name for account in accounts], config.people.keys(), "person")

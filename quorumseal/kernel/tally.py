@@ -16,7 +16,7 @@ from quorumseal.kernel.statements import Approval, Rejection
 MIN_NON_PASSKEY_APPROVERS: Final = 2
 """The number of people who must approve with keys other than passkeys before any passkey counts (C6)."""
 MAX_SEATS_IN_SMALL_QUORUM: Final = 2
-"""In a quorum this small, two such people would leave no seat for a passkey, so one person is enough."""
+"""In a quorum this small, one approver without a passkey is enough. Two would leave no seat for passkeys."""
 _EXTRA_APPROVER: Final = "a newcomer"
 """A hypothetical extra approver. The name contains a space, so it cannot collide with a real signer."""
 

@@ -30,8 +30,8 @@ that fails them is never stored. The kernel does not interpret entries of the ty
 uses note entries for its own records: witnesses' cosignatures (``cosignatures``) and *declarations*, which
 are signed deadline extensions, reminders, break-glass reports, and key blocks (``declarations`` and
 ``key_blocks``). If the log contains an invalid note entry, the replay stores that entry but ignores it.
-Separately, signed documents have a ``notes`` field that the kernel also ignores. That field carries a
-request's deadline and the policy settings, for example (``notes`` and ``policy_settings``). If this version
+Separately, signed documents have a ``notes`` field that the kernel also ignores. The ``notes`` field carries
+a request's deadline and the policy settings, for example (``notes`` and ``policy_settings``). If this version
 cannot read all of a ``notes`` field, it refuses to grant anything that depends on the field, but it still
 accepts rejections and key blocks.
 
@@ -47,7 +47,7 @@ Only ``state_machine`` creates entries. A typical release passes through it in f
    status file from the log alone. From then on, ``validity`` tells whether the release is still valid.
 
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
-outside the log, and the fully signed policy becomes one entry. That entry ends every open ceremony, and
+outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and
 ``renewal`` defines how the interrupted requests and their approvals can be carried over to the new policy.
 
 After data loss, an organization can start a new log that inherits the outcomes of the old log. A store keeps

@@ -3,7 +3,7 @@
 
 A request names its policy, and an approval names its request, so a new policy ends every open ceremony. The
 requester *resumes* an interrupted request by signing it again under the new policy. Each approver then
-*renews* their approval by signing it again for the resumed request, without a second review.
+*renews* their approval by signing it again for the request under the new policy, without a second review.
 
 A renewal must grant nothing that the original approval would not have granted if its ceremony had continued.
 These rules prevent an attacker from getting an old review applied to other files, to a later expiry, or to
@@ -36,15 +36,15 @@ class Backlog(Frozen):
     """What people must do after policy changes. Each mapping lists the affected ceremonies by person."""
 
     to_resume: Mapping[str, list[CeremonyState]]
-    """Interrupted requests that can be resumed, by requester."""
+    """Requests that a policy change interrupted and that can be signed again, by requester."""
     to_rerun: Mapping[str, list[CeremonyState]]
     """Requests of CI jobs that the coordinator has not resumed, by the person who started the job."""
     to_renew: Mapping[str, list[CeremonyState]]
-    """Resumed requests that wait for the renewal of this person's approval."""
+    """Requests that were resumed under a new policy and that an earlier approver has yet to approve again."""
 
 
 def find_backlog(state: LogState, history: LogHistory, *, at: datetime) -> Backlog:
-    """Return the requests that can be resumed and the approvals that can be renewed."""
+    """Return the requests and approvals that can be signed again after a policy change."""
     backlog = Backlog(to_resume=defaultdict(list), to_rerun=defaultdict(list), to_renew=defaultdict(list))
     for ceremony, can_resume in find_interrupted(state, history, at=at):
         if can_resume and is_from_job(ceremony):
@@ -77,7 +77,7 @@ def find_interrupted(
 ) -> list[tuple[CeremonyState, bool]]:
     """Return the interrupted requests that nobody has repeated and whose deadlines have not passed.
 
-    Each request is paired with a flag that says whether its requester can resume it.
+    Each request is paired with a flag that says whether its requester can resume it under the new policy.
     """
     found = []
     for interruption in state.interrupted:
@@ -97,7 +97,7 @@ def is_latest_attempt(ceremony: CeremonyState, ceremonies: Sequence[CeremonyStat
 def is_resumable(
     ceremony_state: CeremonyState, ceremonies: Sequence[CeremonyState], state: LogState, *, at: datetime
 ) -> bool:
-    """Return whether a request can be resumed now, given all ceremonies for the same version."""
+    """Return whether a request can be resumed under the new policy, given all ceremonies for its version."""
     signers = (signer for signer in state.policy.signers if signer.name == ceremony_state.request.signer)
     key = ceremony_state.ceremony.request_key
     return (
@@ -247,7 +247,8 @@ def _may_be_repeated(ceremony: CeremonyState) -> bool:
 def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
     """Return whether ``new`` is an exact resumption of ``old``, signed by the same key.
 
-    A new log may have lost a veto or a commit from the old log, so nothing is resumed across logs.
+    A new log may have lost a veto or a commit from the old log, so a request from the old log cannot be
+    carried over to a policy in the new log.
     """
     if not _may_be_repeated(old) or old.ceremony.policy.log.origin != new.ceremony.policy.log.origin:
         return False

@@ -189,9 +189,15 @@ def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tu
         if viewer.name in step.who:
             yield "To renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
     elif viewer.name in step.who:
-        yield "To resume your interrupted requests:", f"quorumseal request --reapprove{viewer.options}"
+        yield (
+            "To resume your requests under the new policy:",
+            f"quorumseal request --reapprove{viewer.options}",
+        )
     else:
-        yield f"To resume the request, ask {names_text(step.who)} to run:", "quorumseal request --reapprove"
+        yield (
+            f"To resume the request under the new policy, ask {names_text(step.who)} to run:",
+            "quorumseal request --reapprove",
+        )
 
 
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:

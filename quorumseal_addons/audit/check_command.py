@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements ``quorumseal audit check``, which verifies the log and lists violations and exceptions."""
+"""Implements ``quorumseal audit check``, which verifies the log.
+
+The command lists rule violations and exceptions, which are permitted departures from the normal process.
+"""
 
 import sys
 from argparse import ArgumentParser

@@ -72,7 +72,10 @@ class JobResumer:
         self._position = 0
 
     def follow(self, stop: threading.Event) -> None:
-        """Resume interrupted requests until ``stop`` is set. Failures are reported and retried."""
+        """Sign CI jobs' requests again whenever a policy change interrupts them, until ``stop`` is set.
+
+        Failures are reported and retried.
+        """
         while not stop.is_set():
             with reporting(self._host, "ci", "interrupted requests"):
                 self.work(wait_seconds=WAIT_SECONDS)

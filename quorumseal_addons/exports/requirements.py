@@ -168,8 +168,9 @@ def _group_roles(quorum: Sequence[RoleRequirement], members: Mapping[str, Set[st
     """Yield the groups of signers whose minimum counts are together equivalent to the quorum.
 
     By Hall's marriage theorem, distinct people can provide all required approvals exactly when every subset
-    of the roles has at least as many approvers as it requires. A tool therefore only has to count the signers
-    in each group, and a person who has two roles still counts only once.
+    of the roles has at least as many approvers as it requires. Each group represents one subset of the roles,
+    so a verification tool only has to count the signers in each group, and a person who has two roles still
+    counts only once.
     """
     for size in range(1, len(quorum) + 1):
         for subset in combinations(quorum, size):

@@ -161,8 +161,8 @@ class RegistryExporter:
         """Return the release key's published image signatures by image URI, waiting briefly if necessary.
 
         An available release key signs within moments, so only the first attempt to publish waits for
-        signatures. Signatures from a key that the policy no longer lists may still be published, and are
-        ignored.
+        signatures. The coordinator may still serve signatures from a release key that the policy no longer
+        lists, and this method ignores those signatures.
         """
         end = time.monotonic() + (
             0 if ceremony.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS

@@ -4,8 +4,9 @@
 A signing host has no copy of the log. Until a signing host receives a new policy, the host still trusts the
 people and keys that the policy removed. The coordinator therefore sends every new policy immediately, without
 waiting for a release or a witness. The host verifies the policy against its pinned root of trust, stores it,
-and responds with a receipt that the release key signs. Agents verify that receipt themselves, so a malicious
-coordinator can withhold a policy, but cannot claim that the policy was delivered.
+and responds with a receipt that the release key signs. Signers' agents verify the signing host's receipt
+themselves, so a malicious coordinator can withhold a policy from a signing host, but cannot falsely claim
+that the host received the policy.
 """
 
 import threading

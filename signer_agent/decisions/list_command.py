@@ -127,7 +127,9 @@ def _draw(
     still_open = [request for request in records[0].requests if request.is_open]
     awaiting = next((request.digest for request in still_open if context.name in request.awaits), None)
     if to_resume:
-        screen.command("To resume all of your requests:", context.command("request --reapprove"))
+        screen.command(
+            "To resume your requests under the new policy:", context.command("request --reapprove")
+        )
     elif to_renew:
         screen.command("To renew all of your approvals:", context.command("approve --reapprove"))
     elif awaiting is None:

@@ -57,7 +57,9 @@ class Options(AgentOptions, YesOption, KeySelectionOptions):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("line", nargs="?", metavar="INVITATION", help="default (or -): read standard input")
+    parser.add_argument(
+        "line", nargs="?", metavar="INVITATION", help="your invitation (default or -: standard input)"
+    )
     add_key_options(parser)
     parser.add_argument("--code", help="join only if the verification code matches this one from a colleague")
     parser.add_argument("--no-wait", action="store_true", help="do not wait for the other initial signers")

@@ -3,7 +3,8 @@
 
 Ed25519 libraries disagree about edge cases, so this module requires a public key to be in the prime-order
 subgroup. libsodium rejects a signature if S ≥ L or if R has small order, and it recomputes R and compares the
-bytes. With such a key, any R that passes is therefore canonical and in the subgroup as well.
+bytes. With a public key in the prime-order subgroup, any R that passes is therefore canonical and in the
+subgroup as well.
 """
 
 from collections.abc import Callable

@@ -2,7 +2,7 @@
 """ECDSA over P-256 with SHA-256, signatures in strict DER (FIPS 186-5; RFC 3279, section 2.2.3).
 
 The ``cryptography`` package is slow to import, so it is loaded only when a P-256 key is first used. ECDSA
-signatures are malleable, because every R has two valid values of S. That is harmless here, because a
+signatures are malleable, because every R has two valid values of S. Malleability is harmless here, because a
 statement is identified by its payload and never by its signature.
 """
 

@@ -2,8 +2,9 @@
 """Strict JSON parsing for Quorumseal's signed documents and messages.
 
 Ordinary JSON parsers disagree about duplicate keys, large numbers, and invalid Unicode. An attacker could use
-those differences to make a signer and a verifier read the same bytes differently, so this package rejects all
-such input. It also limits size and nesting, so that a hostile document cannot exhaust memory.
+differences between parsers to make a signer and a verifier read the same bytes differently, so this package
+rejects all ambiguous input. It also limits size and nesting, so that a hostile document cannot exhaust
+memory.
 
 ``document`` converts between bytes and plain Python values. ``objects`` converts between those values and
 typed, immutable classes. It uses ``fields`` to read an object's fields and to detect unknown fields, and

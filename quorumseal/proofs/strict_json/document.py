@@ -2,7 +2,8 @@
 """Parses strict JSON, and serializes values as canonical JSON (RFC 8785).
 
 The standard library does the parsing. By default, it would keep the last of two duplicate keys, accept NaN
-and lone surrogates, and nest as deeply as the stack allows. The hooks and checks here reject such input.
+and lone surrogates, and nest as deeply as the stack allows. The hooks and checks here reject duplicate keys,
+NaN, lone surrogates, and excessive nesting.
 """
 
 import json

@@ -37,7 +37,7 @@ class FieldFormat(Frozen, kw_only=False, eq=False):
     read: Callable[[FieldReader, str], Any]
     write: Callable[[Any], JsonValue] = lambda value: value
     read_all: Callable[[FieldReader, str], Iterable[Any]] | None = None
-    """Reads a list of such values. It is None for types that cannot be list items."""
+    """Reads a list of values of this type. The function is None for types that cannot be list items."""
     unit: str = ""
     """A suffix that is added to the attribute's name to form the JSON name, such as ``_seconds``."""
 

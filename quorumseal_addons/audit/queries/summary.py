@@ -51,7 +51,7 @@ def summarize(audit: AuditContext, results: Mapping[str, Sequence[AuditRow]] | N
 
 
 def run_exception_queries(audit: AuditContext) -> dict[str, Sequence[AuditRow]]:
-    """Run the queries that ``audit check`` reports on. The results are small enough to keep in memory."""
+    """Run the queries that ``audit check`` reports on. Their few rows are kept in memory."""
     audit.fetch_texts()
     return {name: list(run_query(audit)) for name, (query, run_query) in QUERIES.items() if query.heading}
 

@@ -30,7 +30,10 @@ class Options(CommandOptions):
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments to its parser."""
     parser.add_argument(
-        "url", metavar="URL", type=_read_origin, help="the url setting under [dashboard] in coordinator.toml"
+        "url",
+        metavar="URL",
+        type=_read_origin,
+        help="the dashboard's URL, as set under [dashboard] in coordinator.toml",
     )
 
 

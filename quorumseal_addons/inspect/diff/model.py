@@ -17,7 +17,7 @@ from quorumseal.terminal.untrusted_text import visible
 from quorumseal_addons.inspect.contents.inventory import DEFAULT_FILE_MODE
 
 MAX_LINE_CHARS: Final = 1_000
-"""Longer lines are truncated in the diff. Such a line is usually minified or intended to hide something."""
+"""Longer lines are truncated in the diff. A very long line is usually minified or meant to hide something."""
 CAVEAT: Final = "This diff shows the packaged files. Quorumseal does not assess whether the code is safe."
 _ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no newline⟩"}
 

@@ -234,7 +234,7 @@ def _write_settings(inventory: Inventory) -> bytes:
 
 
 def _shorten(name: str) -> str:
-    """Abbreviate a very long file name. Rendering thousands of such names in full would take minutes."""
+    """Abbreviate a very long file name. Rendering thousands of very long names in full would take minutes."""
     return name if len(name) <= 2 * _NAME_END_CHARS else f"{name[:_NAME_END_CHARS]}…{name[-_NAME_END_CHARS:]}"
 
 

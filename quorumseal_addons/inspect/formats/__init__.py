@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Strict readers for tar archives, zip archives, Debian packages, and container images.
 
-Installers disagree about how to interpret unusual archives. An attacker can use such a parser differential to
-show one set of files to approvers and install another. These readers therefore accept only the subset of each
-format on which installers agree, and reject everything else (ADR 31). They never write to disk.
+Installers disagree about how to interpret unusual archives. An attacker can use a disagreement between
+installers (a parser differential) to show one set of files to approvers and install another. These readers
+therefore accept only the subset of each format on which installers agree, and reject everything else (ADR
+31). The readers never write to disk.
 
 ``artifact`` detects the format and calls ``tar_archive``, ``zip_archive``, ``debian_package``, or
 ``container_image``, which uses ``image_layers`` to stack the layers of an image. Every reader gets its data

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads a container image that was saved as a tar archive by a tool such as ``docker save`` or ``skopeo``.
 
-Such a tar can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
+The tar archive can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
 ``manifest.json``, and in the directories of Docker's oldest format. Each tool that loads images prefers a
 different description, so an attacker could show one image to approvers and run another. All descriptions that
 are present must therefore agree. The tar is read in a single pass, regardless of the order of its entries.

@@ -70,7 +70,8 @@ def find_wheel_collisions(files: Iterable[str]) -> set[str]:
 
     A wheel's ``data`` directory is the root of the environment, which contains the directories for libraries,
     scripts, and headers. The locations of those directories depend on the platform and the installer's
-    options, so a data file counts as a collision if its path merely ends with the path of such a file.
+    options, so a data file counts as a collision if its path merely ends with the path of a library, script,
+    or header.
     """
     places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
     for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):

@@ -191,10 +191,10 @@ def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
 
     A tar entry can have a short name in its basic header and a full name in an extended header. npm decodes
     each chunk of its input separately, so it misreads a full name in which a multibyte character spans two
-    chunks. After such a decoding error, npm garbles a GNU long name, or uses the short name instead of a pax
-    name. An attacker can choose a full name that is harmful when it is truncated or transliterated to a short
-    name, so a non-ASCII full name is accepted only if it is a pax name that equals the short name. A Python
-    sdist with a package.json is not exempt, because npm can install that too.
+    chunks. After misreading a multibyte character, npm garbles a GNU long name, or uses the short name
+    instead of a pax name. An attacker can choose a full name that is harmful when it is truncated or
+    transliterated to a short name, so a non-ASCII full name is accepted only if it is a pax name that equals
+    the short name. A Python sdist with a package.json is not exempt, because npm can install that too.
     """
     is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
     if is_npm and short_names:

@@ -118,9 +118,9 @@ def _describe_setting(key: str, value: object) -> str:
 def find_platform_packages(inventory: Inventory) -> set[str]:
     """Return the scoped optional dependencies that have exactly the same version as the package itself.
 
-    Packages use such optional dependencies for their platform-specific binaries. A new platform package in an
-    npm scope that is already in use needs no warning, because an attacker who can publish in that scope could
-    change an existing package instead.
+    A package ships its platform-specific binaries as optional dependencies with the package's version. A
+    new platform package in an npm scope that is already in use needs no warning, because an attacker who can
+    publish in that scope could change an existing package instead.
     """
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     parts = as_object(manifest.get("optionalDependencies")).items()

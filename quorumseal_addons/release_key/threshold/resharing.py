@@ -24,7 +24,7 @@ def list_holders(policy: Policy, names: Iterable[str]) -> tuple[Participant, ...
 
 
 def list_remaining(params: DkgParams, policy: Policy) -> tuple[Participant, ...]:
-    """Return the holders whose agents are still in the policy. Only these holders can reshare the key."""
+    """Return the holders who can reshare the key, namely the holders whose agents are still in the policy."""
     listed = list_holders(policy, (participant.name for participant in params.holders))
     return tuple(participant for participant in params.holders if participant in listed)
 

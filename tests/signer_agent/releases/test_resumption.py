@@ -84,7 +84,10 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
     assert (
         "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", exit_code=0).text
     )
-    assert "To resume the request, ask rita to run" in approved.run("alice", "show widget@1.0").text
+    assert (
+        "To resume the request under the new policy, ask rita to run"
+        in approved.run("alice", "show widget@1.0").text
+    )
     assert "Ask alice to renew their approvals" in approved.run("rita", "request --reapprove --yes").text
     assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --reapprove\n")
     approved.refused("bob", "approve --reapprove --yes", exit_code=0)
