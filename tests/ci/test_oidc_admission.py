@@ -100,8 +100,13 @@ def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(en
 
 
 def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
-    entrance.send(token := entrance.mint())
+    claims = entrance.issuer.claims(ASK.audience, "1.0", now())
+    entrance.send(token := write_token(claims, rsa_key("first")))
     entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
+    # A replay is recognized by the token's claims, even if its bytes differ.
+    same_claims = write_token(dict(reversed(claims.items())), rsa_key("first"))
+    assert same_claims != token
+    assert error_of(entrance.send, same_claims).code == "job.used"
     respelt = token[:-1] + bytes([token[-1] + 1])  # PyJWT rejects base64 whose unused bits are not zero.
     assert [error_of(entrance.send, sent).code for sent in (token, respelt)] == ["job.used", "job.token"]
     entrance.send(entrance.mint(jti="run again"))

@@ -54,7 +54,6 @@ def test_a_script_in_the_directory_is_not_skipped_for_being_the_bundle_too(
 @pytest.mark.parametrize("target", ["widget.tar.gz", "docs", "nowhere"])
 def test_a_link_in_a_directory_is_never_followed_or_skipped(with_directory: ConsumerDir, target: str) -> None:
     link = with_directory.directory / "dist/link"
-    link.unlink(missing_ok=True)
     link.symlink_to(target)
     assert with_directory.answer("dist") == (2, "usage.file")
 
@@ -92,9 +91,8 @@ def test_a_link_that_the_consumer_names_is_not_followed(with_directory: Consumer
     ],
 )
 def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: ConsumerDir, line: str) -> None:
-    if not (downloads.directory / "odd").exists():
-        (downloads.directory / "empty/inside").mkdir(parents=True)
-        os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
+    (downloads.directory / "empty/inside").mkdir(parents=True)
+    os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
     assert downloads.answer(line) == (2, "usage.file")
 
 

@@ -103,7 +103,12 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
         ),
         "The new policy interrupts these open requests: widget@1.0.",
     ]
-    assert [unknown.kind for unknown in said.unknowns] == ["confirm_log_change"]
+    assert notice_texts(said.unknowns) == [
+        (
+            "Quorumseal cannot confirm that your coordinator's operator requested this change to the log. "
+            "Call the operator and ask."
+        )
+    ]
 
 
 @pytest.mark.parametrize(

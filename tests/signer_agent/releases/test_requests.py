@@ -104,10 +104,9 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
 def test_what_cannot_be_asked_is_refused_before_the_question(
     people: CliOrg, who: str, line: str, ends: int, code: str
 ) -> None:
-    if not (people.directory / "link").exists():
-        people.build(GOOD, f"dist/{ARTIFACT}")
-        people.build(bytes(16 << 20), "large")
-        (people.directory / "link").symlink_to(people.laptops.home("rita").directory / "signing.key")
+    people.build(GOOD, f"dist/{ARTIFACT}")
+    people.build(bytes(16 << 20), "large")
+    (people.directory / "link").symlink_to(people.laptops.home("rita").directory / "signing.key")
     assert people.refused(who, line, exit_code=ends).code == code
 
 
