@@ -137,7 +137,7 @@ def test_a_command_names_the_add_on_that_it_lacks(
     assert "requires the drawings add-on" in capsys.readouterr().err
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for want of /dev/full")
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for lack of /dev/full")
 def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
         message = process.communicate()[1].decode()
