@@ -94,7 +94,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     ),
     "ci": AddOn(
         coordinator_services=("oidc_admission",),
-        hooks={"job requester": "as_job", "job checker": "job_review"},
+        hooks={"job requester": "as_job", "job checker": "job_request_checks"},
     ),
     "images": AddOn(
         coordinator_services=("service",),

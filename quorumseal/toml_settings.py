@@ -12,7 +12,7 @@ from datetime import UTC, date, datetime, time
 from typing import cast
 
 from quorumseal.errors import FormatError
-from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 
 
 def parse_toml(text: str, *, allow_dates: bool = False) -> dict[str, JsonValue]:

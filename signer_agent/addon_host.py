@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives add-ons access to the agent by implementing the interfaces in ``quorumseal.addon_api.host``."""
+"""Implements ``quorumseal.addon_api.host_interfaces``, through which add-ons use the agent."""
 
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -8,14 +8,14 @@ from functools import partial
 from math import inf
 from pathlib import Path
 
-from quorumseal.addon_api.host import AgentHost
+from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.state import LogState
 from quorumseal.wire.transfer_files import Item
 from signer_agent.agent import Agent, add_agent_options, open_agent
 

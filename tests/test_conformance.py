@@ -18,7 +18,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
-from quorumseal.kernel.witness_state import WitnessState, append, open_witness_state
+from quorumseal.kernel.witness_checks import WitnessState, append, open_witness_state
 
 PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"

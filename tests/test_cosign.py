@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from quorumseal.kernel.statements import Approval
-from quorumseal.kernel.status import Status
+from quorumseal.kernel.status_file import Status
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.sigstore import sigstore_bundle
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
 from tests.harness.documents import GOOD, START, approval, rejection, request, sign, subject
 from tests.harness.example_org import FIRST, ExampleOrg
 from tests.harness.keys import secret

@@ -29,14 +29,14 @@ from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import fields
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import check_digest
-from quorumseal.record.record import digests_to_read, make_record
+from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment, check_attachments
 from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
-from quorumseal.rules.notes import KeyBlock, Unreadable, attachments_of, statement_notes
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState
+from quorumseal.rules.statement_notes import KeyBlock, Unreadable, attachments_of, statement_notes
 from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,

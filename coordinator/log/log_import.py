@@ -18,8 +18,8 @@ from coordinator.storage.transaction import LabelCache, Transaction
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_state import LogState, append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.state import LogState, append_entry, start_log
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item
 from quorumseal.wire.transport import LogPage

@@ -35,8 +35,9 @@ from quorumseal.governance.report_types import PolicyError
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.policy_text.errors import explain_policy_error
 from quorumseal.proofs.signatures.dsse import Envelope, Signature
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -44,7 +45,6 @@ from quorumseal.rules.proposals import (
     merge_proposals,
     open_enrollment,
 )
-from quorumseal.rules.state import LogState
 from quorumseal.rules.state_machine import CoordinatorStateMachine
 
 MAX_PROPOSALS_PER_CALLER: Final = 3

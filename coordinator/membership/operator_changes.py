@@ -17,8 +17,8 @@ from coordinator.storage.storage import Transaction
 from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState
 from quorumseal.wire.invitations import Invitation, read_addresses
 from quorumseal.wire.transport import PendingPolicyChanges
 

@@ -12,8 +12,8 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.signers import MAX_SIGNERS, Key
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Name, Origin
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.wire.protobuf_conversion import read_object
 

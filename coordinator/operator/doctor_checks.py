@@ -30,7 +30,7 @@ from coordinator.storage.engines import file_of
 from coordinator.storage.postgresql import count_replicas, has_serving_coordinator, is_synchronous
 from coordinator.storage.restore_detection import find_timeline
 from coordinator.storage.storage import Storage
-from quorumseal.cli.diagnostics import (
+from quorumseal.cli.doctor_results import (
     DiagnosticResult,
     failed_check,
     passed_check,
@@ -39,10 +39,10 @@ from quorumseal.cli.diagnostics import (
 )
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
-from quorumseal.keys.sources import SSH_AGENT
-from quorumseal.rules.notes import Unreadable
+from quorumseal.keys.key_loader import SSH_AGENT
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import awaited_signers
-from quorumseal.rules.state import LogState
+from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote, visible

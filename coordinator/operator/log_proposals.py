@@ -12,7 +12,7 @@ from quorumseal.cli.prompts import read_passphrase
 from quorumseal.errors import QuorumsealError
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import create_key_file
+from quorumseal.keys.key_loader import create_key_file
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 
 

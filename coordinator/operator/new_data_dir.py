@@ -34,7 +34,7 @@ from coordinator.storage.storage import Storage
 from quorumseal.cli.prompts import read_passphrase
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
-from quorumseal.keys.sources import create_key_file
+from quorumseal.keys.key_loader import create_key_file
 from quorumseal.system.files import write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import SERVER_NAME

@@ -29,10 +29,10 @@ from coordinator.storage.storage import Storage, Transaction
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.status import VerifiedStatus, open_status
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.rules import index_keys
-from quorumseal.rules.state import LogState, outcomes_of
+from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.system.files import open_regular_file, read_bytes
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import count_meter

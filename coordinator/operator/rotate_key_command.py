@@ -22,10 +22,10 @@ from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import resolve_source
+from quorumseal.keys.key_loader import resolve_source
 from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 

@@ -7,7 +7,7 @@ from functools import partial
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.batch import Batch
 from coordinator.writer.writer import Writer
-from quorumseal.addon_api.delivery_state import find_delivered
+from quorumseal.addon_api.export_progress import find_delivered
 from quorumseal.errors import UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.rules.ceremony_state import CeremonyState

@@ -25,10 +25,10 @@ from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.bundle_builder import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.ceremony_state import load_ceremony
-from quorumseal.rules.publication import bundle_name, changes_publication, witnessed_since
-from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.wire.transport import PendingDelivery, PublishedRelease
 
 _NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC

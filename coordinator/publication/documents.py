@@ -11,12 +11,12 @@ from coordinator.log.head import LogHead, prove
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.kernel.documents import write_file, write_payload
-from quorumseal.kernel.status import StatusFile
+from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules import index_keys
+from quorumseal.rules.bundle_builder import make_bundle, make_status
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.publication import make_bundle, make_status
 
 STATUS_NAME: Final = "status.json"
 STATUS_REFRESH_INTERVAL: Final = timedelta(hours=1)

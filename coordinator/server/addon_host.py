@@ -24,9 +24,9 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState
 
 _ENTRIES_PER_READ: Final = 100
 

@@ -33,12 +33,12 @@ from coordinator.server.settings import (
     port_of,
     with_port,
 )
-from quorumseal.addon_api.host import ADD_ON_FAILED
+from quorumseal.addon_api.host_interfaces import ADD_ON_FAILED
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 from quorumseal.system.files import read_bytes, replace_file
 
 _ADDRESS_FILE: Final = "health-address"

@@ -21,7 +21,7 @@ from coordinator.process.logging_setup import LoggingFormat
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import SSH_AGENT, read_public_key, resolve_source, unlock_key
+from quorumseal.keys.key_loader import SSH_AGENT, read_public_key, resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import check_name

@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from quorumseal.kernel.documents import Subject
     from quorumseal.kernel.signers import Key
     from quorumseal.kernel.statements import Request
-    from quorumseal.record.findings import Finding
+    from quorumseal.record.finding_types import Finding
+    from quorumseal.rules.log_state import LogState
     from quorumseal.rules.policy_settings import PolicySettings
-    from quorumseal.rules.state import LogState
     from quorumseal.terminal.screen import Progress
     from quorumseal.wire.invitations import Invitation
 

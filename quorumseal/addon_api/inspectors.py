@@ -14,10 +14,10 @@ from typing import Final
 from quorumseal.addon_api.child_process import run_worker
 from quorumseal.addon_registry import INSPECTED_CHECKS, INSPECTORS
 from quorumseal.errors import QuorumsealError
-from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
-from quorumseal.record.findings import MAX_FINDINGS_BYTES, Finding
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
+from quorumseal.record.finding_types import MAX_FINDINGS_BYTES, Finding
 from quorumseal.record.severity import Severity
 
 MAX_INSPECTION_SECONDS: Final = 120.0

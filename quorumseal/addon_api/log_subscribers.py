@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final, Protocol
 
-from quorumseal.addon_api.host import AddOnHost
+from quorumseal.addon_api.host_interfaces import AddOnHost
 from quorumseal.addon_api.rpc import CallHandler, JobAdmission
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal

@@ -11,24 +11,24 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TypeAlias
 
-from quorumseal.addon_api.delivery_state import (
+from quorumseal.addon_api.export_progress import (
     CURSOR_KEY,
     DeliveryCursor,
     DeliveryRecord,
     find_delivered,
     store_delivered,
 )
-from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import MAX_PAUSE_SECONDS, WAIT_SECONDS, SubscriberHost
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.rules import index_keys
+from quorumseal.rules.bundle_builder import witnessed_since
 from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policies import LoggedPolicy
-from quorumseal.rules.publication import witnessed_since
-from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.policy_lookup import LoggedPolicy
+from quorumseal.rules.release_validity import Validity, validity_of
 
 Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
 """A function that identifies what the exported files depend on apart from the release, such as a key.

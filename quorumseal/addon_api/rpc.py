@@ -10,7 +10,7 @@ from typing import Any, TypeAlias
 
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 
 
 class AddOnCall(Frozen):

@@ -11,5 +11,5 @@ The commands themselves are in the packages whose work they expose: ``quorumseal
 ``deadline_option``, and they interact with the user through ``prompts``.
 
 The only command in this package is ``doctor_command``, because it examines both agents and coordinators.
-``diagnostics`` defines the results that their checks return.
+``doctor_results`` defines the results that their checks return.
 """

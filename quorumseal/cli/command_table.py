@@ -45,7 +45,7 @@ _CORE_COMMANDS: Final = {
         f"{_CONSUMER}.verify_command", "Verify that files belong to an approved release", "verified"
     ),
     "trust update": Command(
-        f"{_CONSUMER}.trust_command", "Update a trust file to the latest root and policy", "trusted"
+        f"{_CONSUMER}.trust_update_command", "Update a trust file to the latest root and policy", "trusted"
     ),
 
     "request": Command(f"{_REQUESTS}.request_command", "Request approval for a release"),

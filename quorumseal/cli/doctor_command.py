@@ -9,7 +9,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.diagnostics import DiagnosticResult, DoctorChecks, failed_check, result_from_error
+from quorumseal.cli.doctor_results import DiagnosticResult, DoctorChecks, failed_check, result_from_error
 from quorumseal.cli.options import HomeOption
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, plain

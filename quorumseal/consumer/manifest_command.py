@@ -29,8 +29,8 @@ from quorumseal.errors import ExitCode, FormatError, UserFacingError, exit_code_
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.layout import GAP

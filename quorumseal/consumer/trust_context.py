@@ -15,8 +15,8 @@ from quorumseal.consumer.error_messages import explaining
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
-from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
-from quorumseal.kernel.trust import TrustFile, read_trust
+from quorumseal.kernel.status_file import VerifiedStatus, merge_statuses, open_status
+from quorumseal.kernel.trust_file import TrustFile, read_trust
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 

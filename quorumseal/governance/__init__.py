@@ -9,12 +9,12 @@ A proposal passes through this package in four steps:
 
 1. People edit ``policy.toml``, which ``policy_file_reader`` parses into a ``PolicyConfig``. ``defaults``
    suggests the first configuration, and ``satisfiability`` rejects configurations that could not work.
-2. ``drafts`` combines the configuration with public keys and the policy history to form a proposal.
-   ``bootstrap`` does this for the coordinator, and ``changes`` does it for an administrator.
+2. ``proposal_builder`` combines the configuration with public keys and the policy history to form a proposal.
+   ``bootstrap`` does this for the coordinator, and ``policy_edits`` does it for an administrator.
 3. ``proposal_checks`` validates the proposal on each signer's own computer. It relies on a ``PolicyContext``,
    which is built from that signer's verified copy of the log, and never on the coordinator's claims.
-4. ``review`` collects what the signer needs to know before signing: the ``policy_diff``, the consequences of
-   the change, and any new ``policy_warnings``.
+4. ``proposal_review`` collects what the signer needs to know before signing: the ``policy_diff``, the
+consequences of the change, and any new ``policy_warnings``.
 
 The results are facts (``PolicyChange``, ``PolicyNotice``, and ``PolicyError``), which
 ``quorumseal.policy_text`` turns into sentences. This package does not read the clock, use private keys, or

@@ -11,20 +11,20 @@ from typing import Final
 
 from quorumseal.frozen import replace
 from quorumseal.governance.defaults import suggest_policy_config
-from quorumseal.governance.drafts import DraftBase, Keyring, default_expiry, draft
 from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
+from quorumseal.governance.proposal_builder import DraftBase, Keyring, default_expiry, draft
 from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.values import check_log_origin, check_name
+from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import require_readable
-from quorumseal.rules.policies import read_root
+from quorumseal.rules.policy_lookup import read_root
 from quorumseal.rules.proposals import Enrollment, Proposal
-from quorumseal.rules.state import LogState, outcomes_of
+from quorumseal.rules.statement_notes import require_readable
 
 MIN_REMAINING_LIFETIME: Final = timedelta(days=7)
 """A log change also renews a policy that expires within this time. An expired policy cannot be adopted."""

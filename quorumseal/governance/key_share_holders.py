@@ -16,7 +16,7 @@ from quorumseal.governance.satisfiability import rules_for
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.policy_settings import (
     AgentKey,
     agent_keys_of,

@@ -17,9 +17,9 @@ from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRe
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_duration
 from quorumseal.rules.policy_settings import PolicySettings

@@ -10,7 +10,6 @@ from datetime import timedelta
 from typing import ClassVar, Final, TypeVar
 
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     Address,
@@ -20,6 +19,7 @@ from quorumseal.proofs.strict_json.objects import (
     JsonObject,
     NotInJson,
 )
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.values import digest_of
 
 MAX_DOCUMENT_BYTES: Final = 8 << 20

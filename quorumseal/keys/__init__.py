@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Opens private keys, whether they are in a file, an ssh-agent, or a key management service (KMS).
 
-Settings and options identify a key with a string called a key source. Most callers need only ``sources``,
+Settings and options identify a key with a string called a key source. Most callers need only ``key_loader``,
 which opens a key source and returns an object that can sign.
 
 ``key_files`` reads and writes Quorumseal's key files, and also reads OpenSSH key files. ``ssh_agent`` signs

@@ -5,9 +5,9 @@ The ``governance`` package decides what changed, what deserves a warning, and wh
 only chooses the words. The agent's screens, the dashboard, and the audit all use it, so a signer who approves
 a change and an auditor who examines it later read the same text.
 
-``summary`` describes a whole policy. ``changes``, ``notices``, and ``errors`` each contain a table with one
-sentence template for every kind of fact. ``formatting`` fills in the templates, and describes the individual
-parts of a policy, such as keys and rules.
+``summary`` describes a whole policy. ``changes``, ``warning_messages``, and ``errors`` each contain a table
+with one sentence template for every kind of fact. ``formatting`` fills in the templates, and describes the
+individual parts of a policy, such as keys and rules.
 
 Signers decide what to sign based on this text, so a change that the text omits could be used to deceive them.
 ``tests/governance/test_nothing_hidden.py`` modifies every field of a policy, and checks that the text changes

@@ -16,8 +16,8 @@ from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import CiAccount, KeyShareHolders, SourceRepository, TrustedCiJob
-from quorumseal.rules.state import LogState
 from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, duration_text, time_text

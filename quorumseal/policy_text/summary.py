@@ -5,14 +5,14 @@ from collections.abc import Iterator, Set
 from typing import TypeAlias
 
 from quorumseal.governance.policy_config import EVERYONE, witnesses_of
-from quorumseal.governance.policy_context import Owners
+from quorumseal.governance.policy_history import Owners
 from quorumseal.governance.policy_warnings import irreplaceable_administrators
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.policy_text import formatting
 from quorumseal.policy_text.formatting import all_of, ci_text, key_text, rule_text, span_text
-from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of
+from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.terminal.formatting import count_text
 
 Line: TypeAlias = tuple[str, str]

@@ -11,7 +11,7 @@ Theory of operation
 -------------------
 
 The log is the only source of truth. Everything else is derived by replaying its entries in order, with a
-function that takes a ``LogState`` and an entry and returns the next ``LogState`` (see ``state``). Three
+function that takes a ``LogState`` and an entry and returns the next ``LogState`` (see ``log_state``). Three
 parties run this same code. The coordinator uses it to decide what to append. A signer's agent uses it on its
 own replica of the log, to predict whether the coordinator will accept a statement before anybody signs. The
 audit uses it to compare what the coordinator did with what it should have done. Like the kernel, the code is
@@ -22,33 +22,34 @@ A ``LogState`` contains only what is current: the active policy, the open ceremo
 the entries that still need cosignatures. (A *ceremony* is one request, the approvals and rejections of that
 request, and the commit or abort entry that ends it.) The past stays in a store (``log_store``). When an entry
 is saved, the replay attaches index keys to it (``index_keys``), and the rules use those keys to load past
-ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policies``, and ``outcomes``). An entry
-gets an index key only if it takes effect, so a forged entry in the log cannot show up in a query result.
+ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policy_lookup``, and ``outcome_lookup``).
+An entry gets an index key only if it takes effect, so a forged entry in the log cannot show up in a query
+result.
 
 Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in docs/specification.md). An entry
 that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this package
 uses note entries for its own records: witnesses' cosignatures (``cosignatures``) and *declarations*, which
-are signed deadline extensions, reminders, break-glass reports, and key blocks (``declarations`` and
+are signed deadline extensions, reminders, break-glass reports, and key blocks (``extensions_and_reports`` and
 ``key_blocks``). If the log contains an invalid note entry, the replay stores that entry but ignores it.
 Separately, signed documents have a ``notes`` field that the kernel also ignores. The ``notes`` field carries
-a request's deadline and the policy settings, for example (``notes`` and ``policy_settings``). If this version
-cannot read all of a ``notes`` field, it refuses to grant anything that depends on the field, but it still
-accepts rejections and key blocks.
+a request's deadline and the policy settings, for example (``statement_notes`` and ``policy_settings``). If
+this version cannot read all of a ``notes`` field, it refuses to grant anything that depends on the field, but
+it still accepts rejections and key blocks.
 
 Only ``state_machine`` creates entries. A typical release passes through it in four steps:
 
-1. A signer submits a request. ``admission`` decides whether to accept it, with the help of ``statements``,
-   ``file_names``, and ``version_conflicts``. The request opens a ceremony.
-2. Signers submit approvals and rejections, which ``admission`` checks as well. ``pending_approvers`` works
-   out who still has to decide.
-3. After each decision, and whenever a timer is due, ``termination`` decides whether the ceremony must end.
-   The state machine then appends either an abort entry, or a commit entry and a status entry.
-4. Witnesses cosign the log. Once enough of them have, ``publication`` builds the release's bundle and the
-   status file from the log alone. From then on, ``validity`` tells whether the release is still valid.
+1. A signer submits a request. ``admission`` decides whether to accept it, with the help of
+``statement_checks``, ``file_names``, and ``version_conflicts``. The request opens a ceremony. 2. Signers
+submit approvals and rejections, which ``admission`` checks as well. ``pending_approvers`` works out who still
+has to decide. 3. After each decision, and whenever a timer is due, ``termination`` decides whether the
+ceremony must end. The state machine then appends either an abort entry, or a commit entry and a status entry.
+4. Witnesses cosign the log. Once enough of them have, ``bundle_builder`` builds the release's bundle and the
+status file from the log alone. From then on, ``release_validity`` tells whether the release is still valid.
 
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
 outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and
-``renewal`` defines how the interrupted requests and their approvals can be carried over to the new policy.
+``approval_renewal`` defines how the interrupted requests and their approvals can be carried over to the new
+policy.
 
 After data loss, an organization can start a new log that inherits the outcomes of the old log. A store keeps
 all of these logs in one sequence. An entry's *position* counts from the start of the first log, whereas its

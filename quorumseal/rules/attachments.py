@@ -12,7 +12,7 @@ from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.notes import attachments_of, request_notes, require_readable
+from quorumseal.rules.statement_notes import attachments_of, request_notes, require_readable
 
 SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20

@@ -24,7 +24,9 @@ from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 from quorumseal.rules import index_keys
 from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.notes import (
+from quorumseal.rules.policy_lookup import load_policy
+from quorumseal.rules.statement_checks import read_declaration
+from quorumseal.rules.statement_notes import (
     Extension,
     KeyBlock,
     Reminder,
@@ -33,8 +35,6 @@ from quorumseal.rules.notes import (
     Unreadable,
     request_notes,
 )
-from quorumseal.rules.policies import load_policy
-from quorumseal.rules.statements import read_declaration
 
 _Declaration = TypeVar("_Declaration", Extension, Reminder, Report)
 

@@ -23,9 +23,9 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Name
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.notes import KeyBlock
 from quorumseal.rules.policy_settings import agent_keys_of
-from quorumseal.rules.statements import read_declaration
+from quorumseal.rules.statement_checks import read_declaration
+from quorumseal.rules.statement_notes import KeyBlock
 
 MAX_VOTE_TIME: Final = timedelta(days=7)
 """How long a vote stays valid. Without a limit, a thief could add the second vote to a forgotten vote."""

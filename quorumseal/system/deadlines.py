@@ -11,8 +11,8 @@ from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.rules.calendar import Duration, add_duration
-from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.statement_notes import Unreadable, require_readable
 
 _MIN_MARGIN: Final = timedelta(days=7)
 """The minimum time that a request's expiry reserves for each extension, and once more for witnesses."""

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.errors import FormatError, UserFacingError
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.toml_settings import parse_toml

@@ -19,9 +19,9 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
-from quorumseal.record.record import ReleaseRecord, ReleaseState
-from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord, SharedFinding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
+from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED, TimelineEvent
 from quorumseal.rules.ceremony_state import EndReason

@@ -10,11 +10,17 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action, Policy
-from quorumseal.record.record import NextStep, PendingAction, ReleaseRecord, ReleaseState, RequestRecord
+from quorumseal.record.release_record import (
+    NextStep,
+    PendingAction,
+    ReleaseRecord,
+    ReleaseState,
+    RequestRecord,
+)
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.declarations import MIN_TIME_BETWEEN_REMINDERS
-from quorumseal.rules.validity import Validity
+from quorumseal.rules.extensions_and_reports import MIN_TIME_BETWEEN_REMINDERS
+from quorumseal.rules.release_validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
 from quorumseal.terminal.times import distance_text, time_text
 from quorumseal.terminal.untrusted_text import shell_quote

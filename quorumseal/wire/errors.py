@@ -12,7 +12,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from quorumseal.errors import CoordinatorError, Fact, FormatError, QuorumsealError
-from quorumseal.proofs.strict_json.document import MAX_INTEGER
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import format_timestamp, read_instant
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 

@@ -20,8 +20,8 @@ from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.document import MAX_INTEGER, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json, read_json
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal

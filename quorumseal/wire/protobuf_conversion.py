@@ -7,9 +7,9 @@ from typing import Final, TypeVar
 from quorumseal.errors import FormatError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature
-from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 

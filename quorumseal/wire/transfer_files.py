@@ -18,9 +18,9 @@ from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import open_regular_file, write_private_file

@@ -23,8 +23,8 @@ from quorumseal_addons.audit.log_source import (
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.log_verification.consistency import check_split_view_proofs
 from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.split_views import check_split_view_proofs
 from quorumseal_addons.audit.pack import find_pack_differences, read_manifest
 from quorumseal_addons.audit.queries.summary import AuditSummary, find_gaps, summarize, summary_json
 from quorumseal_addons.audit.screens import (

@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from quorumseal.addon_api.host import AgentHost, open_host
+from quorumseal.addon_api.host_interfaces import AgentHost, open_host
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
@@ -27,7 +27,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import end_reason_of
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.statements import read_statement
+from quorumseal.rules.statement_checks import read_statement
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -40,9 +40,9 @@ from quorumseal_addons.audit.log_source import (
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.log_verification.consistency import check_split_view_proofs
 from quorumseal_addons.audit.log_verification.context import AuditContext, Period
 from quorumseal_addons.audit.log_verification.formatting import find_request, request_of, statement_noun
+from quorumseal_addons.audit.log_verification.split_views import check_split_view_proofs
 from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, SizeOption, add_size_option, write_pack
 from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, verdict_of
 from quorumseal_addons.audit.screens import draw_coverage

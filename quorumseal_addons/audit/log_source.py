@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
+from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
 from quorumseal.cli.options import AgentOptions
 from quorumseal.consumer.trust_context import read_trust_file
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
@@ -15,11 +15,6 @@ from quorumseal.frozen import Frozen, format_timestamp
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
-from quorumseal_addons.audit.log_verification.consistency import (
-    check_split_view_proofs,
-    compare_copy,
-    compare_document,
-)
 from quorumseal_addons.audit.log_verification.context import (
     AuditContext,
     Period,
@@ -28,6 +23,11 @@ from quorumseal_addons.audit.log_verification.context import (
 )
 from quorumseal_addons.audit.log_verification.coordinator_violations import Violation
 from quorumseal_addons.audit.log_verification.replay import Replay
+from quorumseal_addons.audit.log_verification.split_views import (
+    check_split_view_proofs,
+    compare_copy,
+    compare_document,
+)
 from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.audit.pack import read_manifest, read_pack
 

@@ -22,9 +22,9 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
-from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.rules import index_keys
-from quorumseal.rules.publication import bundle_name, make_bundle
+from quorumseal.rules.bundle_builder import bundle_name, make_bundle
 from quorumseal.system.files import open_regular_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import shell_quote

@@ -6,6 +6,6 @@ that runs in the CI job is in ``as_job``. In the coordinator, ``oidc_admission``
 request for the job, and repeats the request if a policy change interrupts it.
 
 Approvers do not trust the coordinator's signature, because a compromised coordinator could invent a request.
-The approvers' agents check the token again in ``job_review``. The coordinator and the agents share the checks
-in ``oidc_token``.
+The approvers' agents check the token again in ``job_request_checks``. The coordinator and the agents share
+the checks in ``oidc_token``.
 """

@@ -12,8 +12,8 @@ from typing import Final
 
 from quorumseal.errors import CoordinatorError, FormatError, UserFacingError
 from quorumseal.kernel.documents import Subject
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
 from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import jwt
 
-from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.rpc import AdmittedJob
 from quorumseal.error_messages import explain_to_member
@@ -29,7 +29,7 @@ from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import MAX_ARTIFACTS, Request
-from quorumseal.keys.sources import open_key, resolve_source
+from quorumseal.keys.key_loader import open_key, resolve_source
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import (
@@ -39,16 +39,22 @@ from quorumseal.proofs.strict_json.values import (
     truncate_to_milliseconds,
 )
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
+from quorumseal.rules.approval_renewal import draft_resumed_request, find_interrupted, first_requested_at
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
-from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes, attachments_of, require_readable
-from quorumseal.rules.renewal import draft_resumed_request, find_interrupted, first_requested_at
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.statement_notes import (
+    TOKEN_FILE,
+    Evidence,
+    RequestNotes,
+    attachments_of,
+    require_readable,
+)
 from quorumseal.system.deadlines import plan_times
 from quorumseal.system.settings import reading_settings
 from quorumseal.wire.protobuf_conversion import at_most, read_object
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
-from quorumseal_addons.ci.job_review import check_job
+from quorumseal_addons.ci.job_request_checks import check_job
 from quorumseal_addons.ci.oidc_token import (
     IssuerKeys,
     JobRequestParams,

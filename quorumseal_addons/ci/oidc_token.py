@@ -22,8 +22,8 @@ from jwt.utils import base64url_decode
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import Frozen, field
 from quorumseal.kernel.documents import Subject
-from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import PolicySettings, TrustedCiJob
 from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks

@@ -7,11 +7,11 @@ the log and compare them byte for byte.
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_settings import is_demo
-from quorumseal.rules.state import LogState
 from quorumseal_addons.dashboard.rendering import STATIC, PageLayout, render
 from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote as AuditNote
 from quorumseal_addons.dashboard.views.organization import OrganizationView

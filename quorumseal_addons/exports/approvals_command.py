@@ -22,7 +22,7 @@ from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
 from quorumseal.rules.artifact_kinds import images_in
 from quorumseal.rules.policy_settings import is_demo
-from quorumseal.rules.validity import verify_whole_release
+from quorumseal.rules.release_validity import verify_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json

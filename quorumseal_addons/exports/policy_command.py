@@ -7,13 +7,13 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, NoReturn
 
-from quorumseal.addon_api.host import add_host_options, open_host
+from quorumseal.addon_api.host_interfaces import add_host_options, open_host
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import load_trust_context
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, require
 from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.status import check_fresh
+from quorumseal.kernel.status_file import check_fresh
 from quorumseal.proofs.strict_json.values import format_timestamp
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file

@@ -14,7 +14,7 @@ from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.proofs.signatures.sigstore import sigstore_bundle
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
 
 
 class SignedApproval(Frozen):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The child process that resolves image tags to digests and describes the images for an agent.
 
-``quorumseal.addon_api.images`` starts this process, writes queries to its standard input, and reads the
+``quorumseal.addon_api.image_lookup`` starts this process, writes queries to its standard input, and reads the
 descriptions from its standard output.
 """
 
@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_api.images import (
+from quorumseal.addon_api.image_lookup import (
     MAX_DESCRIPTION_SECONDS,
     ImageDescription,
     ImageDescriptions,
@@ -25,7 +25,7 @@ from quorumseal.artifacts.image_parser import Image
 from quorumseal.errors import FormatError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.record.findings import MAX_QUOTES, Finding, arrange_findings
+from quorumseal.record.finding_types import MAX_QUOTES, Finding, arrange_findings
 from quorumseal.record.severity import Severity
 from quorumseal_addons.images.image import describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import ImageReference, read_reference

@@ -14,7 +14,7 @@ from typing import Final
 from quorumseal.cli.options import CommandOptions, DiffOptions, add_diff_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import detect_output_style

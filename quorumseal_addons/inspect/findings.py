@@ -12,7 +12,7 @@ from unicodedata import normalize
 
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.record.findings import MAX_FINDING_CHARS, MAX_QUOTES, Finding
+from quorumseal.record.finding_types import MAX_FINDING_CHARS, MAX_QUOTES, Finding
 from quorumseal.record.severity import Severity
 
 NOT_ASSESSED: Final = Finding(

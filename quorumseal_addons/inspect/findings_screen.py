@@ -4,7 +4,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from quorumseal.record.findings import MAX_QUOTES, Finding
+from quorumseal.record.finding_types import MAX_QUOTES, Finding
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import visible

@@ -12,9 +12,9 @@ import sys
 import time
 
 from quorumseal.addon_api.inspectors import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
-from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.record.findings import Finding, arrange_findings
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal_addons.inspect.contents.release_comparison import compare_release
 from quorumseal_addons.inspect.evidence.evaluation import EvidenceEvaluation, evaluate_evidence
 from quorumseal_addons.inspect.findings import critical, merge_findings

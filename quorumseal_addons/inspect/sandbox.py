@@ -22,7 +22,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 
 MAX_ANSWER_BYTES: Final = 32 << 20

@@ -15,22 +15,22 @@ from datetime import datetime, timedelta
 from hashlib import sha256
 from typing import Final
 
-from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.release_exporters import releases_affected_since
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.review import sponsors_of
+from quorumseal.governance.proposal_review import sponsors_of
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.record.record import digests_to_read, make_record
+from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies
+from quorumseal.rules.log_state import LogState, get_ceremony_state
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState, get_ceremony_state
 from quorumseal.terminal.formatting import names_text
 from quorumseal_addons.notifications.notification import (
     DeliveryError,

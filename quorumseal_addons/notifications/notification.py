@@ -13,8 +13,8 @@ from zoneinfo import ZoneInfo
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, field
 from quorumseal.rules.calendar import BusinessCalendar, working_periods
-from quorumseal.rules.notes import Unreadable
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.statement_notes import Unreadable
 
 AUDIT: Final = "audit"
 """The name of a special recipient who is not a signer, but receives all organization-wide notifications."""

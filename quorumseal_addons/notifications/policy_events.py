@@ -6,13 +6,13 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.rules import index_keys
+from quorumseal.rules.approval_renewal import find_backlog
 from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policies import LoggedPolicy
+from quorumseal.rules.policy_lookup import LoggedPolicy
 from quorumseal.rules.policy_settings import unblocks_of
 from quorumseal.rules.proposals import Proposal, awaited_signers
-from quorumseal.rules.renewal import find_backlog
-from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
 from quorumseal_addons.notifications.notification import (

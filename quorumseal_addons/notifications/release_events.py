@@ -11,13 +11,13 @@ from typing import Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.record.record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import Unreadable
-from quorumseal.rules.state import LogState
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text

@@ -17,8 +17,8 @@ from quorumseal.addon_api.release_exporters import publish_sidecars
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.notes import require_readable
-from quorumseal.rules.state import LogState, find_witnessed_status
+from quorumseal.rules.log_state import LogState, find_witnessed_status
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal_addons.release_key import DIRECTORY
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 from quorumseal_addons.release_key.signing_conditions import (

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Final
 
-from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import QuorumsealError, UserFacingError
@@ -24,11 +24,11 @@ from quorumseal.kernel.documents import Predicate, write_payload
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject
-from quorumseal.rules.notes import Unreadable
-from quorumseal.rules.policies import load_policy
-from quorumseal.rules.state import LogState
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.policy_lookup import load_policy
+from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.signing_protocol import TABLE, PolicyUpdate, read_commands, send_policy
 

@@ -9,7 +9,7 @@ import threading
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_api.delivery_state import CURSOR_KEY
+from quorumseal.addon_api.export_progress import CURSOR_KEY
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError
 from quorumseal_addons.release_key import DIRECTORY

@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
-from quorumseal.keys.sources import resolve_source, unlock_key
+from quorumseal.keys.key_loader import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
 from quorumseal.rules.artifact_kinds import images_in

@@ -18,8 +18,8 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope, Signature, sign_payload
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from quorumseal.proofs.strict_json.document import JsonValue, canonical_json
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json
 from quorumseal.rules.artifact_kinds import digest_text, files_in, images_in
 from quorumseal.rules.file_names import check_names
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature

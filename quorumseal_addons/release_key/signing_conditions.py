@@ -14,8 +14,8 @@ from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.rules.policy_settings import is_demo, settings_of
+from quorumseal.rules.statement_notes import request_notes, require_readable
 
 MAX_STATUS_AGE: Final = timedelta(hours=2)
 """The maximum age of a witnessed status. A malicious coordinator can hide a revocation for this long."""

@@ -24,10 +24,10 @@ from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy, open_policy
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.status_file import StatusFile, VerifiedStatus, open_status
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.rules.validity import verify_whole_release
+from quorumseal.rules.release_validity import verify_whole_release
 from quorumseal.system.files import open_regular_file, read_bytes, replace_file
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign

@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 
 Edit: TypeAlias = Callable[[bytes], bytes]
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
-from quorumseal.kernel.witness_state import PolicyEntryBody
+from quorumseal.kernel.witness_checks import PolicyEntryBody
 from scripts.cases.organization import (
     BREAK_GLASS,
     ELSEWHERE,

@@ -20,7 +20,7 @@ from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.sigstore import sigstore_bundle
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
 from quorumseal.proofs.strict_json.values import format_timestamp
 from scripts.measurements.costs import format_result, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys

@@ -30,7 +30,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from coordinator.process.server_certificate import make_self_signed
 from quorumseal.errors import UserFacingError
-from quorumseal.keys.sources import open_key
+from quorumseal.keys.key_loader import open_key
 
 ADDRESSES: Final = (
     "awskms:alias/release",

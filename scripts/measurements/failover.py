@@ -33,12 +33,12 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Approval
-from quorumseal.keys.sources import open_unencrypted_key
+from quorumseal.keys.key_loader import open_unencrypted_key
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
-from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
 from quorumseal.wire.grpc_client import GrpcTransport, connect
 from scripts.expectations import expect, wait_until
 from scripts.measurements.patroni import PatroniCluster, call, running_patroni

@@ -7,9 +7,9 @@ from typing import Any, Final, NamedTuple
 
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, StatusFile
+from quorumseal.kernel.status_file import MAX_RECENT_CEREMONIES, StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.proofs.strict_json.document import MAX_VALUES, canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_VALUES, canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.example_org import ExampleOrg
 from tests.harness.keys import secret

@@ -16,18 +16,18 @@ from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Approval
-from quorumseal.keys.sources import open_unencrypted_key
+from quorumseal.keys.key_loader import open_unencrypted_key
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.ceremony_state import newest_releases
-from quorumseal.rules.notes import DecisionNotes, RequestNotes
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.state_machine import CoordinatorStateMachine
+from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
 from quorumseal.wire.grpc_client import connect
 from tests.harness.documents import DAY, names, request, subject
 from tests.harness.process_org import OPERATOR, THREE, ProcessOrg

@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.images import referrers
 from quorumseal_addons.images.image import inspect_image

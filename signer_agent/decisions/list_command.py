@@ -8,11 +8,11 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
-from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
+from quorumseal.rules.approval_renewal import find_backlog
 from quorumseal.rules.ceremony_state import newest_releases
 from quorumseal.rules.pending_approvers import tally_of
-from quorumseal.rules.renewal import find_backlog
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json

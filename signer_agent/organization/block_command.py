@@ -11,15 +11,15 @@ from collections.abc import Sequence
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_context import owners_in
+from quorumseal.governance.policy_history import owners_in
+from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import format_log_verification_code
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import KeyBlock
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.statement_notes import KeyBlock
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote

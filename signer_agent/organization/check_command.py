@@ -6,14 +6,14 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
 from quorumseal.governance.bootstrap import preview_first_policy
-from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.policy_config import PolicyConfig
+from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_checks import check_expiry
-from quorumseal.governance.review import review_change
+from quorumseal.governance.proposal_review import review_change
 from quorumseal.policy_text.changes import changes_to_json
-from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe_policy
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote

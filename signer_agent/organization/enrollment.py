@@ -10,7 +10,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import create_key_file, read_public_key
+from quorumseal.keys.key_loader import create_key_file, read_public_key
 from quorumseal.rules.proposals import Enrollment
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.screen import Screen

@@ -14,13 +14,13 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, ask, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.changes import PolicyEditOptions
-from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.policy_edits import PolicyEditOptions
+from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.policy import Action
 from quorumseal.policy_text.formatting import format_log_verification_code, root_text
 from quorumseal.record.severity import Severity
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, read_invitation

@@ -22,19 +22,20 @@ from typing import Final
 
 from quorumseal.cli.prompts import confirm, is_confirmed
 from quorumseal.errors import UserFacingError
-from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_checks import check_first_policy
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.policy_text.formatting import (
     expiry_text,
     format_log_verification_code,
     format_verification_code,
 )
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policies import all_policies, load_policy
+from quorumseal.rules.policy_lookup import all_policies, load_policy
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -43,7 +44,6 @@ from quorumseal.rules.proposals import (
     merge_proposals,
     sign_proposal,
 )
-from quorumseal.rules.state import LogState
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP

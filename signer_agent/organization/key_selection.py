@@ -11,7 +11,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import create_key_file, find_own_keys, read_public_key, resolve_source
+from quorumseal.keys.key_loader import create_key_file, find_own_keys, read_public_key, resolve_source
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey

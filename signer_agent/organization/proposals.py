@@ -14,18 +14,23 @@ from types import MappingProxyType
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
-from quorumseal.governance.changes import assumed_theft_time
-from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.policy_context import PolicyContext, load_policy_context
-from quorumseal.governance.review import ProposalReview, missing_signatures, review_change, sponsors_of
+from quorumseal.governance.policy_edits import assumed_theft_time
+from quorumseal.governance.policy_history import PolicyContext, load_policy_context
+from quorumseal.governance.proposal_builder import keyring_of
+from quorumseal.governance.proposal_review import (
+    ProposalReview,
+    missing_signatures,
+    review_change,
+    sponsors_of,
+)
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import unlock_key
+from quorumseal.keys.key_loader import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
 from quorumseal.policy_text.formatting import all_of, awaited_text, root_text
 from quorumseal.record.severity import Severity
+from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Enrollment, Proposal, awaited_signers, open_enrollment, sign_proposal
-from quorumseal.rules.renewal import find_interrupted, is_from_job
-from quorumseal.rules.state import LogState
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json

@@ -13,11 +13,11 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import read_public_key, resolve_source, unlock_key
+from quorumseal.keys.key_loader import read_public_key, resolve_source, unlock_key
 from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent

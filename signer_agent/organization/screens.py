@@ -7,11 +7,11 @@ from datetime import datetime
 from typing import Final
 
 from quorumseal.governance.policy_warnings import find_warnings
-from quorumseal.governance.review import ProposalReview
+from quorumseal.governance.proposal_review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.policy_text.changes import change_text
-from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe_policy, lost_key_text
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen

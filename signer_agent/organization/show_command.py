@@ -7,21 +7,21 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_file_writer import write_policy_config
+from quorumseal.governance.policy_history import owners_in
 from quorumseal.governance.policy_warnings import find_warnings
-from quorumseal.governance.review import missing_signatures
+from quorumseal.governance.proposal_builder import keyring_of
+from quorumseal.governance.proposal_review import missing_signatures
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, format_log_verification_code
-from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import list_keys
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.proposals import awaited_signers
-from quorumseal.rules.state import LogState
 from quorumseal.rules.state_machine import MAX_STATUS_AGE
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text

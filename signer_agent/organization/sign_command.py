@@ -6,10 +6,10 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
-from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_context import PolicyContext
 from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.governance.policy_history import PolicyContext
 from quorumseal.governance.proposal_checks import (
     changes_only_log,
     check_change,
@@ -17,7 +17,7 @@ from quorumseal.governance.proposal_checks import (
     check_since,
     check_sponsored,
 )
-from quorumseal.governance.review import blocked_signers_of, review_change, sponsors_of
+from quorumseal.governance.proposal_review import blocked_signers_of, review_change, sponsors_of
 from quorumseal.policy_text.formatting import all_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks

@@ -13,12 +13,12 @@ from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.status import VerifiedStatus, open_status
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_state import LogState, find_witnessed_status, revocations_of
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.state import LogState, find_witnessed_status, revocations_of
 from quorumseal.system.files import replace_file
 from quorumseal.wire.transport import PublishedRelease
 from signer_agent.agent import Agent

@@ -11,7 +11,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
-from quorumseal.record.record import ReleaseRecord, ReleaseState
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict

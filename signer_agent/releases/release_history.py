@@ -12,7 +12,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import ReleaseId

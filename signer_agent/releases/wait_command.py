@@ -11,7 +11,7 @@ from typing import Final
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
 from quorumseal.frozen import plain
-from quorumseal.record.record import ReleaseRecord, ReleaseState
+from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options, open_agent

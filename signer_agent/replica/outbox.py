@@ -21,16 +21,16 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import attachments_of
-from quorumseal.rules.state import LogState
 from quorumseal.rules.state_machine import is_logged
-from quorumseal.rules.statements import read_statement
+from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_notes import attachments_of
 from quorumseal.wire.transport import Transport
 from signer_agent.replica.attachments import find_attachments, store_attachments
 from signer_agent.replica.errors import corrupted_replica_error, is_transient

@@ -25,8 +25,8 @@ from quorumseal.proofs.log.signed_note import (
     split_note,
 )
 from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.rules.log_state import LogState, append_entry, start_log
 from quorumseal.rules.log_store import StoredLog
-from quorumseal.rules.state import LogState, append_entry, start_log
 from quorumseal.terminal.screen import count_meter
 from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
 from quorumseal.wire.transport import CoordinatorTimeBudget, Transport

@@ -8,7 +8,7 @@ from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
-from quorumseal.rules.notes import Extension
+from quorumseal.rules.statement_notes import Extension
 from quorumseal.system.deadlines import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context

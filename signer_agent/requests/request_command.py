@@ -18,7 +18,7 @@ from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.file_names import check_names
-from quorumseal.rules.notes import request_notes, require_readable
+from quorumseal.rules.statement_notes import request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from signer_agent.releases.command_context import CommandContext, open_context

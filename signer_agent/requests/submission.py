@@ -16,12 +16,12 @@ from quorumseal.frozen import replace
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.artifact_kinds import files_in, images_in
 from quorumseal.rules.calendar import Duration
-from quorumseal.rules.notes import request_notes, require_readable
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.statement_notes import request_notes, require_readable
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_findings

@@ -11,7 +11,7 @@ from datetime import datetime
 from quorumseal.addon_api.hooks import JOB_CHECKER
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Request
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import PolicySettings
 

@@ -11,7 +11,7 @@ from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.notes import Unreadable
+from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent

@@ -17,11 +17,11 @@ from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.record.attachments import MISSING_FINDINGS, AttachmentSet
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState
-from quorumseal.rules.notes import Unreadable, find_superseded
+from quorumseal.rules.statement_notes import Unreadable, find_superseded
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.untrusted_text import visible
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
-from quorumseal.cli.diagnostics import (
+from quorumseal.cli.doctor_results import (
     DiagnosticResult,
     failed_check,
     passed_check,
@@ -21,9 +21,9 @@ from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
-from quorumseal.keys.sources import SERVICES, SSH_AGENT, open_key, read_public_key
+from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key
 from quorumseal.keys.ssh_agent import is_forwarded
-from quorumseal.rules.notes import require_readable
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent

@@ -3,8 +3,8 @@
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal, check_valid_successor, merge_proposals
-from quorumseal.rules.state import LogState
 from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
 

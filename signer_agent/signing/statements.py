@@ -19,7 +19,7 @@ from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachments import MAX_TEXT_CHARS
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
 from quorumseal.unsafe_characters import is_invisible
 from signer_agent.agent import Agent
 

@@ -16,13 +16,13 @@ import coordinator.operator.rotate_key_command
 import coordinator.operator.run_command
 import coordinator.operator.try_command
 import quorumseal.cli.doctor_command
-import quorumseal.consumer.trust_command
+import quorumseal.consumer.trust_update_command
 import quorumseal.consumer.verify_command
 import quorumseal_addons.audit.check_command
 import quorumseal_addons.audit.export_command
 import quorumseal_addons.audit.query_command
 import quorumseal_addons.ci.as_job
-import quorumseal_addons.ci.job_review
+import quorumseal_addons.ci.job_request_checks
 import quorumseal_addons.ci.oidc_admission
 import quorumseal_addons.dashboard.phone.invitation
 import quorumseal_addons.dashboard.phone.page_command
@@ -76,11 +76,11 @@ import signer_agent.service.run_command
 from quorumseal import addon_registry
 from quorumseal.addon_api import hooks
 from quorumseal.addon_api.child_process import Worker
-from quorumseal.addon_api.host import AgentHost, AgentHostProvider, Service
+from quorumseal.addon_api.host_interfaces import AgentHost, AgentHostProvider, Service
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.proposals import PolicyProposer
 from quorumseal.cli.command_table import COMMANDS, CommandModule
-from quorumseal.cli.diagnostics import DoctorChecks
+from quorumseal.cli.doctor_results import DoctorChecks
 
 _Type = TypeVar("_Type")
 
@@ -111,7 +111,7 @@ def test_every_hook_loads_a_module_that_implements_its_protocol() -> None:
         implemented(hooks.POLICY_RECEIPT_CHECKER, quorumseal_addons.release_key.policy_updates),
         implemented(hooks.PASSKEY_INVITER, quorumseal_addons.dashboard.phone.invitation),
         implemented(hooks.JOB_REQUESTER, quorumseal_addons.ci.as_job),
-        implemented(hooks.JOB_CHECKER, quorumseal_addons.ci.job_review),
+        implemented(hooks.JOB_CHECKER, quorumseal_addons.ci.job_request_checks),
         implemented(hooks.IMAGE_VERIFIER, quorumseal_addons.images.verification),
         implemented(hooks.TIMESTAMP_VERIFIER, quorumseal_addons.timestamps.verification),
     }
@@ -151,7 +151,7 @@ def test_every_worker_can_run_as_a_child_process() -> None:
 def test_every_command_module_implements_the_command_protocol() -> None:
     modules = [
         command(quorumseal.consumer.verify_command),
-        command(quorumseal.consumer.trust_command),
+        command(quorumseal.consumer.trust_update_command),
         command(signer_agent.requests.request_command),
         command(signer_agent.requests.extend_command),
         command(signer_agent.requests.cancel_command),

@@ -11,7 +11,7 @@ import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.host import reporting, start_services
+from quorumseal.addon_api.host_interfaces import reporting, start_services
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import UserFacingError
 from quorumseal.system.settings import reading_settings, require_known_tables

@@ -2,7 +2,7 @@
 """Builds a three-month history with every kind of exception, and no rule violations by the coordinator."""
 
 from quorumseal.frozen import replace
-from quorumseal.rules.notes import Evidence, Extension, Report
+from quorumseal.rules.statement_notes import Evidence, Extension, Report
 from tests.audit.harness import AuditHarness
 from tests.harness.documents import DAY, HOUR, names, need, revoked_keys, signer
 from tests.harness.in_memory_org import POLICY, witnessed_log

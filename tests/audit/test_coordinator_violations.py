@@ -13,7 +13,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.notes import Extension, KeyBlock, RequestNotes
+from quorumseal.rules.statement_notes import Extension, KeyBlock, RequestNotes
 from tests.audit.harness import AuditHarness, ask, check
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log

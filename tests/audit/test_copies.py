@@ -14,12 +14,12 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.statements import Approval
-from quorumseal.kernel.status import StatusFile
+from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.publication import make_status
+from quorumseal.rules.bundle_builder import make_status
 from quorumseal.wire.transfer_files import Item, SplitViewProof, read_transfer_file, write_transfer_file
 from quorumseal.wire.transport import LogPage
 from quorumseal_addons.audit.log_verification import temporary_store

@@ -9,7 +9,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.rules.notes import Report
+from quorumseal.rules.statement_notes import Report
 from quorumseal_addons.audit.queries.catalog import QUERIES
 from tests.audit.exception_history import eventful
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run

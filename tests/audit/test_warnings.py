@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.record.attachments import MISSING_FINDINGS
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
 from tests.harness.documents import DAY, approval, need, rule, signer

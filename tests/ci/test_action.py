@@ -15,7 +15,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.kernel.trust import TrustFile, read_trust
+from quorumseal.kernel.trust_file import TrustFile, read_trust
 from quorumseal.kernel.verifier import Bundle
 from tests.ci.harness.runner import (
     ACTION,

@@ -15,11 +15,11 @@ from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.approval_renewal import find_predecessors
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
-from quorumseal.rules.notes import require_readable
-from quorumseal.rules.renewal import find_predecessors
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.wire.grpc_client import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.protobuf_conversion import SERVICE
@@ -228,7 +228,7 @@ def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: 
     change_policy(entrance)
     resumer = JobResumer(entrance.host, secret("ci"))
     with monkeypatch.context() as patch:
-        patch.setattr("quorumseal_addons.ci.job_review.fetch_keys", fail)
+        patch.setattr("quorumseal_addons.ci.job_request_checks.fetch_keys", fail)
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
     assert len(entrance.served.state.open_ceremonies) == 1

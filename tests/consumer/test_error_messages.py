@@ -22,7 +22,7 @@ def errors_in_source() -> Iterator[tuple[str, set[str]]]:
         PACKAGE / "errors.py",
         *(path for directory in directories for path in directory.rglob("*.py")),
     ):
-        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "witness_state.py" else ():
+        for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "witness_checks.py" else ():
             if not isinstance(node, ast.Call):
                 continue
             position = POSITION_OF_CODE.get(ast.unparse(node.func).rpartition(".")[2])

@@ -9,8 +9,8 @@ import pytest
 from quorumseal.consumer import trust_context
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
-from quorumseal.kernel.status import VerifiedStatus, open_status
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
+from quorumseal.kernel.trust_file import TrustFile
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import GOOD, subject
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.trust_file import TrustFile
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
 from tests.harness.example_org import ExampleOrg

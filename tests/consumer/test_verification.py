@@ -68,7 +68,7 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     assert "quorumseal.kernel.verifier" in loaded
     assert sum(map(count_code_lines, ours)) <= MAX_CODE_LINES_LOADED
     unwanted = {
-        "quorumseal.kernel.witness_state",
+        "quorumseal.kernel.witness_checks",
         "quorumseal.system.http_client",
         "quorumseal.consumer.manifest_command",
     }

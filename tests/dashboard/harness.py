@@ -12,13 +12,13 @@ from typing import Any, cast
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.frozen import replace
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import Evidence, Report
-from quorumseal.rules.state import LogState
+from quorumseal.rules.statement_notes import Evidence, Report
 from quorumseal.wire.transport import PublishedRelease
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Injection payloads, and an organization that has them in every field that a signer controls."""
 
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import Evidence, Report
+from quorumseal.rules.statement_notes import Evidence, Report
 from tests.dashboard.harness import FOUNDED
 from tests.harness.documents import sign, subject
 from tests.harness.org_with_findings import OrgWithFindings

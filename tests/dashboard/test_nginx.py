@@ -16,7 +16,7 @@ import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.host import start_services
+from quorumseal.addon_api.host_interfaces import start_services
 from tests.harness.database_org import eventually
 from tests.harness.grpc_org import TLS, GrpcOrg
 from tests.harness.process_org import free_address

@@ -11,8 +11,8 @@ from typing import Final
 from quorumseal.errors import QuorumsealError, exit_code_of
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.artifact_files import ArtifactFile
-from quorumseal.kernel.status import merge_statuses, open_status
-from quorumseal.kernel.trust import read_trust
+from quorumseal.kernel.status_file import merge_statuses, open_status
+from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import VerificationInput, verify
 from tests.differential.json_mutations import Json
 from tests.differential.mutants import make_mutant

@@ -8,7 +8,7 @@ from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.proofs.log.merkle import leaf_hash
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, pre_authentication_encoding
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of, format_timestamp
 from tests.differential.checkpoints import prove_last
 from tests.differential.json_mutations import Json, Meddler

@@ -11,7 +11,7 @@ import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.host import start_services
+from quorumseal.addon_api.host_interfaces import start_services
 from quorumseal.kernel.statements import Request
 from quorumseal_addons.exports import service
 from tests.harness.agents import open_agent_factory

@@ -123,7 +123,9 @@ def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
         for line in (f"cosign widget {IMAGE}", "kyverno widget", f"kyverno widget {IMAGE}:1", "cosign none"):
             people.run("rita", f"export policy {line} {outside}", exit_code=2)
         people.run("rita", f"export policy podman widget {IMAGE} {outside}", exit_code=3)
-        monkeypatch.setattr("quorumseal.kernel.status.MAX_CLOCK_SKEW", -DAY)  # as if its clock were wrong
+        monkeypatch.setattr(
+            "quorumseal.kernel.status_file.MAX_CLOCK_SKEW", -DAY
+        )  # as if its clock were wrong
         people.run("rita", f"export policy kyverno widget {IMAGE} {outside}", exit_code=7)
         monkeypatch.undo()
         assert (people.directory / "out.sh").read_text() == (people.directory / "own.sh").read_text()

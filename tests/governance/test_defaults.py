@@ -8,8 +8,8 @@ from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.policy_text.formatting import quorum_text
-from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe_policy, lost_key_text
+from quorumseal.policy_text.warning_messages import notice_texts
 from tests.governance.harness import FILE, error_of
 from tests.harness.documents import DAY, START
 

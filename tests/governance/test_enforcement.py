@@ -7,10 +7,10 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import preview_first_policy, read_initial_signers
-from quorumseal.governance.changes import PolicyEditOptions, draft_change
-from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_file_reader import read_policy_config
+from quorumseal.governance.proposal_builder import DraftBase, draft, keyring_of
 from quorumseal.governance.proposal_checks import MAX_POLICY_LIFETIME, check_change, check_first_policy
 from quorumseal.kernel.signers import MAX_SIGNERS
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy

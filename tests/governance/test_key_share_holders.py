@@ -6,16 +6,16 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.key_share_holders import agents_of, share_confirmation_message
 from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.proposal_checks import check_change
-from quorumseal.governance.review import ProposalReview, review_change
+from quorumseal.governance.proposal_review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.policy_text.changes import change_text
-from quorumseal.policy_text.notices import notice_texts
 from quorumseal.policy_text.summary import describe_policy
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of

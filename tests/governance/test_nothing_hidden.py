@@ -16,8 +16,8 @@ from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import expiry_text
 from quorumseal.policy_text.summary import describe_policy
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal
 from tests.governance.harness import OrgFromPolicyFile, first_proposal, with_policy

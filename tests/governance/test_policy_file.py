@@ -4,10 +4,10 @@ from datetime import UTC, datetime
 import pytest
 
 from quorumseal.governance.bootstrap import read_initial_signers, suggest_policy_file
-from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
+from quorumseal.governance.proposal_builder import DraftBase, draft, keyring_of
 from tests.governance.harness import FILE, JOINED, error_of, first_proposal
 from tests.harness.documents import START
 

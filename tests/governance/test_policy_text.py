@@ -14,7 +14,7 @@ import pytest
 from quorumseal import governance
 from quorumseal.policy_text.changes import CHANGE_TEMPLATES
 from quorumseal.policy_text.errors import ERROR_TEMPLATES
-from quorumseal.policy_text.notices import NOTICE_TEMPLATES
+from quorumseal.policy_text.warning_messages import NOTICE_TEMPLATES
 
 ERRORS = {kind: " ".join(templates) for kind, templates in ERROR_TEMPLATES.items()}
 COMPUTED_KINDS = {

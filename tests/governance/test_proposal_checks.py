@@ -6,8 +6,8 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
-from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.proposal_builder import DraftBase, draft, keyring_of
 from quorumseal.governance.proposal_checks import (
     check_change,
     check_first_policy,

@@ -7,17 +7,17 @@ from typing import Any
 import pytest
 
 from quorumseal.governance.bootstrap import draft_log_change
-from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import policy_config_of
-from quorumseal.governance.policy_context import load_policy_context
+from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
+from quorumseal.governance.policy_history import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
+from quorumseal.governance.proposal_review import ProposalReview, review_change
 from quorumseal.governance.report_types import PolicyError
-from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.errors import explain_policy_error
-from quorumseal.policy_text.notices import notice_texts
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.policy_settings import unblocks_of
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
@@ -247,7 +247,7 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
         opened.append(arguments)
         return open_cosignature(*arguments)
 
-    monkeypatch.setattr("quorumseal.governance.policy_context.open_cosignature", count_and_open)
+    monkeypatch.setattr("quorumseal.governance.policy_history.open_cosignature", count_and_open)
     policy_context = org.memory
     assert (
         policy_context.head_before(theft, set())

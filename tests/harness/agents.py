@@ -14,9 +14,9 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_state import append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import append_entry, start_log
 from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease, Transport
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings

@@ -18,7 +18,7 @@ from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection, Request
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.keys import key, owner, secret

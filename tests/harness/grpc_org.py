@@ -31,9 +31,9 @@ from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_pay
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.notes import KeyBlock, RequestNotes
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Enrollment, Proposal
-from quorumseal.rules.state import LogState
+from quorumseal.rules.statement_notes import KeyBlock, RequestNotes
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.errors import ERROR_TRAILER
 from quorumseal.wire.grpc_client import connect

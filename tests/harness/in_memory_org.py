@@ -19,23 +19,23 @@ from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
 from quorumseal.kernel.policy import LogConfig, Policy, Root, Witness
 from quorumseal.kernel.statements import Request, Statement
-from quorumseal.kernel.status import StatusFile
-from quorumseal.kernel.trust import TrustFile
-from quorumseal.kernel.witness_state import PolicyEntryBody
+from quorumseal.kernel.status_file import StatusFile
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.approval_renewal import draft_resumed_request
+from quorumseal.rules.bundle_builder import make_bundle, make_status
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.log_state import LogState, append_entry, outcomes_of
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.notes import KeyBlock, RequestNotes, require_readable
 from quorumseal.rules.policy_settings import AgentKey, PolicySettings
 from quorumseal.rules.proposals import Proposal, build_signed_policy, sign_proposal
-from quorumseal.rules.publication import make_bundle, make_status
-from quorumseal.rules.renewal import draft_resumed_request
-from quorumseal.rules.state import LogState, append_entry, outcomes_of
 from quorumseal.rules.state_machine import CoordinatorStateMachine
+from quorumseal.rules.statement_notes import KeyBlock, RequestNotes, require_readable
 from tests.harness.documents import (
     DAY,
     MINUTE,

@@ -10,14 +10,14 @@ from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of
 from quorumseal.kernel.log_proofs import MAX_PROOFS, InclusionProof
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.status import RecentCeremony, Status, StatusFile
+from quorumseal.kernel.status_file import RecentCeremony, Status, StatusFile
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.kernel.witness_state import PolicyEntryBody, WitnessState, append, open_witness_state
+from quorumseal.kernel.witness_checks import PolicyEntryBody, WitnessState, append, open_witness_state
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from tests.harness.documents import PolicyFixture, sign, witness_name
 from tests.harness.keys import secret
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.images import ImageQuery
+from quorumseal.addon_api.image_lookup import ImageQuery
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, write_file
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal_addons.images.lookup_worker import describe_all
 from quorumseal_addons.images.publication import RegistryExporter
 from tests.harness.documents import DAY, sign, with_digest

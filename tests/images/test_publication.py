@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from quorumseal.addon_api.delivery_state import DeliveryRecord, store_delivered
+from quorumseal.addon_api.export_progress import DeliveryRecord, store_delivered
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
-from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.artifact_kinds import digest_text, images_in
 from quorumseal_addons.images import publication

@@ -3,7 +3,7 @@
 
 import pytest
 
-from quorumseal.addon_api.images import ImageQuery, describe
+from quorumseal.addon_api.image_lookup import ImageQuery, describe
 from quorumseal.frozen import replace
 from quorumseal.rules.artifact_kinds import digest_text
 from quorumseal_addons.images.image import hash_of

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.record.findings import MAX_FINDING_CHARS
+from quorumseal.record.finding_types import MAX_FINDING_CHARS
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.diff.html import draw_page

@@ -10,7 +10,7 @@ import pytest
 
 from quorumseal.addon_api.inspectors import Baseline, LocalFile
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache

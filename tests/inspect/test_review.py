@@ -6,7 +6,7 @@ import re
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.notes import RequestNotes
+from quorumseal.rules.statement_notes import RequestNotes
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import DAY, names, need, rule, subject
 from tests.harness.in_memory_org import REQUESTER_ROLES

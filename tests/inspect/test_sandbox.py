@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.findings import read_answer, write_answer
 from quorumseal_addons.inspect.sandbox import MAX_ANSWER_BYTES, run_sandboxed

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.errors import UserFacingError
-from quorumseal.keys import sources
-from quorumseal.keys.sources import (
+from quorumseal.keys import key_loader
+from quorumseal.keys.key_loader import (
     create_key_file,
     find_own_keys,
     open_key,
@@ -60,7 +60,7 @@ def test_a_file_of_openssh_signs_without_an_ssh_agent(tmp_path: Path, kind: str,
 
 def test_a_person_has_three_tries_and_a_file_has_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source, typed = make_key(tmp_path / "key", passphrase="secret"), [b"a", b"", b"secret", b"a", b"b", b"c"]
-    monkeypatch.setattr(sources, "read_passphrase", lambda _file, _prompt: typed.pop(0))
+    monkeypatch.setattr(key_loader, "read_passphrase", lambda _file, _prompt: typed.pop(0))
     assert unlock_key(source, None).public == read_public_key(source)
     assert code_of(lambda: unlock_key(source, None)) == "key.passphrase"
 

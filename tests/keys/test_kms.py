@@ -15,7 +15,7 @@ import pytest
 from quorumseal.addon_api.child_process import run_worker
 from quorumseal.errors import UserFacingError
 from quorumseal.keys import kms
-from quorumseal.keys.sources import open_key, read_public_key, resolve_source
+from quorumseal.keys.key_loader import open_key, read_public_key, resolve_source
 from quorumseal.proofs.signatures.keys import PublicKey
 from tests.harness.keys import secret
 from tests.harness.process_org import free_address

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.errors import UserFacingError
-from quorumseal.keys.sources import find_own_keys, open_key, read_public_key
+from quorumseal.keys.key_loader import find_own_keys, open_key, read_public_key
 from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import Scheme

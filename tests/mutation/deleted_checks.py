@@ -50,7 +50,7 @@ TESTS: Final = (
     "tests/signer_agent/organization",
     "tests/compatibility/test_other_versions.py",
     "tests/addon_api/test_rpc.py",
-    "tests/ci/test_job_review.py",
+    "tests/ci/test_job_request_checks.py",
     "tests/ci/test_oidc_admission.py",
     "tests/images/test_requests.py",
     "tests/inspect/test_review.py",

@@ -18,9 +18,9 @@ from aiosmtpd.smtp import AuthResult, Envelope
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import UserFacingError
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state import LogState
 from quorumseal_addons.notifications.dispatcher import ChannelDispatcher
 from quorumseal_addons.notifications.notification import DeliveryError, Message
 from quorumseal_addons.notifications.settings import NotificationSettings

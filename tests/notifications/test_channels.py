@@ -19,7 +19,7 @@ from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.host import start_services
+from quorumseal.addon_api.host_interfaces import start_services
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.system.settings import reading_settings

@@ -7,10 +7,10 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import BusinessCalendar
-from quorumseal.rules.notes import Extension, Reminder, Report
+from quorumseal.rules.statement_notes import Extension, Reminder, Report
 from quorumseal_addons.notifications.notification import reminder_times
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS

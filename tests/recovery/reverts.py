@@ -17,9 +17,9 @@ from coordinator.grpc_api import callers
 from coordinator.log import rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
-from quorumseal.governance import changes
-from quorumseal.governance.policy_context import CommitTimes
-from quorumseal.rules import index_keys, renewal, state
+from quorumseal.governance import policy_edits
+from quorumseal.governance.policy_history import CommitTimes
+from quorumseal.rules import approval_renewal, index_keys, log_state
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import listed_keys
 from quorumseal.rules.log_store import StoredEntry
@@ -51,7 +51,7 @@ def lock_out_blocked_root_members(patch: pytest.MonkeyPatch) -> None:
 
 def spare_retired_keys(patch: pytest.MonkeyPatch) -> None:
     """A recovery revokes only the victim's current keys."""
-    patch.setattr(changes, "_earlier_keys", lambda *_: set())
+    patch.setattr(policy_edits, "_earlier_keys", lambda *_: set())
 
 
 def trust_dates_in_the_log(patch: pytest.MonkeyPatch) -> None:
@@ -87,13 +87,13 @@ def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
 
 def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     """Any new policy ends all blocks. This design was rejected, and no version had it."""
-    fixed_adopted = state._stage_policy
+    fixed_adopted = log_state._stage_policy
 
-    def adopted(*arguments: Any) -> state.StagedEntry:
+    def adopted(*arguments: Any) -> log_state.StagedEntry:
         staged = fixed_adopted(*arguments)
         return replace(staged, state=replace(staged.state, blocked=frozenset()))
 
-    patch.setattr(state, "_stage_policy", adopted)
+    patch.setattr(log_state, "_stage_policy", adopted)
 
 
 def forget_absent_witnesses(patch: pytest.MonkeyPatch) -> None:
@@ -116,7 +116,7 @@ def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
             if ceremony_state.is_interrupted or not ceremony_state.ending
         ]
 
-    patch.setattr(renewal, "_since_last_end", since_last_ending)
+    patch.setattr(approval_renewal, "_since_last_end", since_last_ending)
 
 
 REVERTS: Final[dict[str, Revert]] = {

@@ -24,7 +24,7 @@ from quorumseal.kernel.policy import ReleaseKey, Root
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.keys.sources import create_key_file
+from quorumseal.keys.key_loader import create_key_file
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal_addons.release_key.platform_signing import archive, signing, unpacker
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files

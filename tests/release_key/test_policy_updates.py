@@ -10,8 +10,8 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.rules.policies import load_policy
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.rules.policy_lookup import load_policy
 from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
 from quorumseal_addons.release_key.signing_host import STATE_FILE_NAME, adopt_policy
 from tests.harness.documents import signer

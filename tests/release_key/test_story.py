@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from quorumseal.kernel.documents import read_file
-from quorumseal.kernel.status import StatusFile
+from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg

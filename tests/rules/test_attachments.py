@@ -6,7 +6,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.rules.attachments import Attachment, check_attachments
-from quorumseal.rules.notes import (
+from quorumseal.rules.statement_notes import (
     DecisionNotes,
     Evidence,
     KeyBlock,

@@ -8,10 +8,10 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Witness
-from quorumseal.kernel.status import open_status
+from quorumseal.kernel.status_file import open_status
 from quorumseal.proofs.log.cosignature import cosign
-from quorumseal.rules import publication
-from quorumseal.rules.publication import bundle_name, changes_publication, make_status, witnessed_since
+from quorumseal.rules import bundle_builder
+from quorumseal.rules.bundle_builder import bundle_name, changes_publication, make_status, witnessed_since
 from tests.harness.documents import DAY, HOUR, MINUTE, START
 from tests.harness.in_memory_org import INITIAL_SIGNERS, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
@@ -170,7 +170,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
     ]
     assert recent() == 2
     with monkeypatch.context() as patch:
-        patch.setattr(publication, "MAX_RECENT_BYTES", 5000)
+        patch.setattr(bundle_builder, "MAX_RECENT_BYTES", 5000)
         assert recent() == 1
     org.wait(3 * DAY)
     assert recent() == 1

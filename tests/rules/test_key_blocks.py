@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.rules.key_blocks import all_blocks, keys_of
-from quorumseal.rules.notes import KeyBlock
+from quorumseal.rules.statement_notes import KeyBlock
 from tests.harness.documents import DAY, MINUTE, signer
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import key, key_ids

@@ -8,11 +8,11 @@ import pytest
 
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import find_ceremonies
-from quorumseal.rules.notes import Extension
-from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
+from quorumseal.rules.log_state import read_snapshot, revocations_of, write_snapshot
+from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.state_machine import next_timer_at
+from quorumseal.rules.statement_notes import Extension
 from quorumseal.rules.termination import find_end_reason
-from quorumseal.rules.validity import Validity, validity_of
 from tests.harness.documents import DAY, HOUR, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.kernel.results import OK

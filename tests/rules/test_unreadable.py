@@ -10,7 +10,10 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.notes import (
+from quorumseal.rules.log_state import read_snapshot, write_snapshot
+from quorumseal.rules.pending_approvers import invited_approvers
+from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, has_readable_settings, is_demo
+from quorumseal.rules.statement_notes import (
     DecisionNotes,
     Extension,
     Reminder,
@@ -18,9 +21,6 @@ from quorumseal.rules.notes import (
     Unreadable,
     attachments_of,
 )
-from quorumseal.rules.pending_approvers import invited_approvers
-from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, has_readable_settings, is_demo
-from quorumseal.rules.state import read_snapshot, write_snapshot
 from quorumseal.rules.termination import commits_at
 from tests.harness.documents import DAY, HOUR, START, approval, sign
 from tests.harness.in_memory_org import ROLES, ROOT, SETTINGS, InMemoryOrg

@@ -9,7 +9,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.status import open_status
+from quorumseal.kernel.status_file import open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
 from tests.harness.documents import (
     ARTIFACT,

@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
+from quorumseal.kernel.status_file import VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.verifier import VerificationInput, verify
 from tests.harness.documents import ARTIFACT, DAY, HOUR, PolicyFixture, request, subject
 from tests.harness.unchecked_log import UncheckedLog

@@ -6,7 +6,7 @@ from textwrap import dedent
 
 import pytest
 
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
 from quorumseal.terminal.formatting import count_text, names_text

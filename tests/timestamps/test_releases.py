@@ -14,7 +14,7 @@ import quorumseal
 import quorumseal_addons.timestamps
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
-from quorumseal.addon_api.host import start_services
+from quorumseal.addon_api.host_interfaces import start_services
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle

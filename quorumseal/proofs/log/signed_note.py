@@ -16,7 +16,7 @@ from quorumseal.errors import BadSignatureError, ProofError, quoted
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.log.merkle import EMPTY_ROOT, HASH_SIZE
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.proofs.strict_json.document import MAX_INTEGER
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 
 MAX_NOTE_BYTES: Final = 512 * 1024
 MAX_SIGNATURES: Final = 64

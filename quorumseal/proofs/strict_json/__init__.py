@@ -6,7 +6,7 @@ differences between parsers to make a signer and a verifier read the same bytes 
 rejects all ambiguous input. It also limits size and nesting, so that a hostile document cannot exhaust
 memory.
 
-``document`` converts between bytes and plain Python values. ``objects`` converts between those values and
-typed, immutable classes. It uses ``fields`` to read an object's fields and to detect unknown fields, and
-``values`` to validate names, digests, and timestamps. Invalid input raises ``FormatError``.
+``parser_and_writer`` converts between bytes and plain Python values. ``objects`` converts between those
+values and typed, immutable classes. It uses ``fields`` to read an object's fields and to detect unknown
+fields, and ``values`` to validate names, digests, and timestamps. Invalid input raises ``FormatError``.
 """

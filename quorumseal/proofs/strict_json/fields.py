@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import Final, TypeVar
 
 from quorumseal.errors import FormatError, quoted
-from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, JsonValue
 
 _Choice = TypeVar("_Choice", bound=StrEnum)
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")

@@ -25,8 +25,8 @@ from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, ge
 from quorumseal.errors import FormatError
 from quorumseal.frozen import Frozen, field_annotations, format_timestamp
 from quorumseal.proofs.strict_json import values
-from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, JsonValue
 
 _MAX_SECONDS: Final = 366 * 86400
 

@@ -6,7 +6,7 @@ agent would refuse is an error. A log can also be valid and still show that the 
 example by ending a request early. ``coordinator_violations`` detects such rule violations during the replay.
 
 A single log cannot reveal that other people were shown a different history, which is called a split view.
-``consistency`` therefore compares the log with other people's files, using the log's Merkle trees.
+``split_views`` therefore compares the log with other people's files, using the log's Merkle trees.
 
 ``context`` combines the results with the period that the auditor selected. ``formatting`` describes requests,
 statements, and errors for the messages.

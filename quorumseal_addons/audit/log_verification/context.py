@@ -21,12 +21,12 @@ from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, le
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachments import AttachmentSet
-from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.cosignatures import open_cosignature
-from quorumseal.rules.policies import LoggedPolicy
+from quorumseal.rules.policy_lookup import LoggedPolicy
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.terminal.times import time_text
 from quorumseal.wire.transfer_files import SplitViewProof

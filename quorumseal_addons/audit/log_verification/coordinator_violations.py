@@ -21,11 +21,11 @@ from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, end_reason_of
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import Unreadable, find_superseded, request_notes, statement_notes
-from quorumseal.rules.state import LogState
 from quorumseal.rules.state_machine import MAX_STATUS_AGE, may_supersede
-from quorumseal.rules.statements import read_statement
+from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_notes import Unreadable, find_superseded, request_notes, statement_notes
 from quorumseal.rules.termination import commits_at, find_end_reason, scheduled_end
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.formatting import (

@@ -12,8 +12,8 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import Extension, Reminder, Report
-from quorumseal.rules.statements import read_statement
+from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_notes import Extension, Reminder, Report
 from quorumseal.terminal.formatting import count_text, names_text
 
 _REASONS: Final = {

@@ -17,7 +17,10 @@ from quorumseal.proofs.log.signed_note import open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import (
+from quorumseal.rules.log_state import LogState, StagedEntry, apply_note, stage_entry, start_log
+from quorumseal.rules.policy_settings import unblocks_of
+from quorumseal.rules.statement_checks import open_declaration
+from quorumseal.rules.statement_notes import (
     DecisionNotes,
     Extension,
     KeyBlock,
@@ -26,9 +29,6 @@ from quorumseal.rules.notes import (
     attachments_of,
     statement_notes,
 )
-from quorumseal.rules.policy_settings import unblocks_of
-from quorumseal.rules.state import LogState, StagedEntry, apply_note, stage_entry, start_log
-from quorumseal.rules.statements import open_declaration
 from quorumseal.terminal.screen import open_ended_meter
 from quorumseal.wire.transfer_files import Item, SplitViewProof
 from quorumseal.wire.transport import LogPage, split_into_pages

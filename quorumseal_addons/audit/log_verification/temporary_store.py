@@ -13,7 +13,7 @@ from typing import Final
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import read_entry
-from quorumseal.proofs.strict_json.document import MAX_INTEGER
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony, update_ceremony
 from quorumseal.rules.log_store import StoredEntry

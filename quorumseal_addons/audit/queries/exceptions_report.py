@@ -8,13 +8,13 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachments import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
-from quorumseal.rules.notes import Extension, Report, Unreadable
 from quorumseal.rules.policy_settings import settings_of
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_notes import Extension, Report, Unreadable
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext

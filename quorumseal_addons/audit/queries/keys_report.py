@@ -12,14 +12,14 @@ from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.record.record import ReleaseState
+from quorumseal.record.release_record import ReleaseState
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.statements import read_statement
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_checks import read_statement
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, time_text
 from quorumseal.terminal.untrusted_text import shell_quote

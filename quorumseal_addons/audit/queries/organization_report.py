@@ -9,11 +9,11 @@ from quorumseal.frozen import Frozen
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.kernel.entries import read_body
-from quorumseal.kernel.witness_state import PolicyEntryBody
+from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.policy_text.changes import change_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
-from quorumseal.rules.policies import LoggedPolicy, all_logs
+from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
 from quorumseal_addons.audit.log_verification.context import AuditContext

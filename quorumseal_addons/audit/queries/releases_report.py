@@ -11,12 +11,12 @@ from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
-from quorumseal.record.record import ReleaseRecord
-from quorumseal.record.requests import RequestRecord
+from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
-from quorumseal.rules.validity import validity_of
+from quorumseal.rules.release_validity import validity_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
 from quorumseal_addons.audit.log_verification.context import AuditContext

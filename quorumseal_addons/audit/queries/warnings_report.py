@@ -9,8 +9,8 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS, AttachmentSet
-from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
-from quorumseal.record.requests import SharedFinding, merge_findings
+from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
+from quorumseal.record.request_summary import SharedFinding, merge_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState

@@ -11,7 +11,7 @@ import threading
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.addon_api.host import AddOnHost, reporting
+from quorumseal.addon_api.host_interfaces import AddOnHost, reporting
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.terminal.formatting import names_text
 

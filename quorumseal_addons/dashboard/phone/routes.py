@@ -21,7 +21,7 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.passkeys import PasskeyHost
+from quorumseal.addon_api.passkey_host import PasskeyHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.entries import read_body
@@ -29,21 +29,21 @@ from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, encode_base64
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.attachments import AttachmentSet
-from quorumseal.record.record import digests_to_read
-from quorumseal.record.requests import record_requests
+from quorumseal.record.release_record import digests_to_read
+from quorumseal.record.request_summary import record_requests
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rules.log_state import LogState, get_ceremony_state
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policies import load_policy
+from quorumseal.rules.policy_lookup import load_policy
 from quorumseal.rules.proposals import open_enrollment
-from quorumseal.rules.state import LogState, get_ceremony_state
-from quorumseal.rules.statements import find_decided_request
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_checks import find_decided_request
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.record import PendingAction, ReleaseRecord, RequestRecord
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.terminal.formatting import count_text, names_text

@@ -7,15 +7,15 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.governance.policy_config import EVERYONE, witness_owner
-from quorumseal.governance.policy_context import owners_in
 from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_history import owners_in
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of, key_text, rule_text
 from quorumseal.policy_text.summary import Line, describe_settings
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policies import LoggedPolicy, all_policies
-from quorumseal.rules.state import LogState
+from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies
 from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote
 
 MAX_CHANGES: Final = 50

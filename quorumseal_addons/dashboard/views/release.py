@@ -6,9 +6,9 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.policy_config import witness_owner
-from quorumseal.record.findings import Finding
-from quorumseal.record.record import PendingAction, ReleaseRecord, ReleaseState
-from quorumseal.record.requests import SharedFinding
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
+from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import TimelineEvent
 from quorumseal.terminal.record_screen import exceptions_of

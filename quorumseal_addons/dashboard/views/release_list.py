@@ -12,8 +12,8 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.findings import Finding
-from quorumseal.record.record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
 

@@ -12,7 +12,7 @@ from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
 from quorumseal.policy_text.formatting import format_log_verification_code
-from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.pending_approvers import find_passkey_link

@@ -8,18 +8,18 @@ from datetime import UTC, datetime, timedelta
 from itertools import islice
 from typing import Final, TypeAlias
 
-from quorumseal.addon_api.host import AddOnHost
+from quorumseal.addon_api.host_interfaces import AddOnHost
 from quorumseal.errors import require
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.state import LogState
 
 NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300

@@ -13,7 +13,7 @@ from posixpath import dirname
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
 from quorumseal_addons.inspect.contents.inventory import (

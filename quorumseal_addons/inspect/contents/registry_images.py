@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from tempfile import NamedTemporaryFile
 from typing import IO, Final
 
-from quorumseal.addon_api.images import UNAVAILABLE_CODES
+from quorumseal.addon_api.image_lookup import UNAVAILABLE_CODES
 from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
@@ -24,7 +24,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.rules.artifact_kinds import RequestedImage, images_in
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import ImageReference, read_reference

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 
 from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory

@@ -12,7 +12,7 @@ from io import BytesIO
 from math import ceil
 from typing import Final
 
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.system.files import open_regular_file
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory

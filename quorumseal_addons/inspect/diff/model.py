@@ -10,7 +10,7 @@ from enum import StrEnum, unique
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.untrusted_text import visible

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.terminal.formatting import size_text
 from quorumseal_addons.inspect.contents.inventory import (
     DEFAULT_DIRECTORY_MODE,

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal_addons.inspect.diff.model import DiffLine
 from quorumseal_addons.inspect.findings import warning
 from quorumseal_addons.inspect.formats.installed_names import is_misleading

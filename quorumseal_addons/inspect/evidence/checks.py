@@ -17,7 +17,7 @@ from typing import Final
 
 from quorumseal.addon_api.inspectors import Baseline, InspectionInput
 from quorumseal.frozen import Frozen, replace
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.evidence.report_model import (
     OTHER_DIGEST,

@@ -10,7 +10,7 @@ from typing import Final
 from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.addon_registry import ADD_ONS
 from quorumseal.frozen import Frozen
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.findings import read_answer, warning, write_answer
 from quorumseal_addons.inspect.sandbox import run_sandboxed

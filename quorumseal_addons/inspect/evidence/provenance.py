@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 from quorumseal.addon_api.inspectors import InspectionInput, JobSource
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
-from quorumseal.record.findings import Finding
+from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.inspect.evidence.attestations import describe_ref, list_attestations, read_attestation

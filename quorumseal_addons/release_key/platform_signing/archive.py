@@ -15,8 +15,8 @@ from typing import IO, Final
 
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing import unpacker
 

@@ -21,9 +21,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerifiedRelease
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import Digest
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.rules.artifact_kinds import files_in
 
 

@@ -6,21 +6,21 @@ import time
 from argparse import ArgumentParser
 from typing import Final
 
-from quorumseal.addon_api.host import AgentHost, add_host_options, open_host
+from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
 from quorumseal.addon_api.proposals import propose
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.key_share_holders import agents_of, check_share_threshold
 from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import all_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, DkgAttestation, KeyShareHolders
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.screen import Screen
 from quorumseal_addons.release_key.threshold.dkg import ThresholdKey, read_threshold_key
 from quorumseal_addons.release_key.threshold.long_polling import HolderFailure, HoldersMissingError

@@ -22,7 +22,6 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.governance.key_share_holders import share_confirmation_message
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from quorumseal.proofs.strict_json.document import JsonValue, read_json, write_json
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     Bounds,
@@ -31,6 +30,7 @@ from quorumseal.proofs.strict_json.objects import (
     Name,
     hex_format,
 )
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, read_json, write_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import MAX_HOLDERS, AgentKey, Confirmation
 from quorumseal_addons.release_key.threshold.frost import (

@@ -15,18 +15,18 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from quorumseal.addon_api.host import AgentHost
+from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
-from quorumseal.proofs.strict_json.document import DEFAULT_MAX_BYTES
+from quorumseal.proofs.strict_json.parser_and_writer import DEFAULT_MAX_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.log_state import LogState, find_witnessed_status
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.notes import require_readable
-from quorumseal.rules.policies import all_policies
-from quorumseal.rules.state import LogState, find_witnessed_status
-from quorumseal.rules.validity import Validity, validity_of
+from quorumseal.rules.policy_lookup import all_policies
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.system.files import read_bytes, remove_file, replace_file
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.signatures import messages_of

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.addon_api.host import AgentHost
+from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
 from quorumseal.record.severity import Severity

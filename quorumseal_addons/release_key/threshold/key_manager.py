@@ -9,16 +9,16 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import Final
 
-from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.rpc import AddOnCall
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.rules.notes import Unreadable, require_readable
-from quorumseal.rules.policies import all_policies
-from quorumseal.rules.state import LogState
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.policy_lookup import all_policies
+from quorumseal.rules.statement_notes import Unreadable, require_readable
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,

@@ -6,8 +6,8 @@ The coordinator and the holders do not trust each other's messages.
 
 from typing import Annotated, Final, TypeAlias
 
-from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject, Name, hex_format
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.policy_settings import MAX_HOLDERS, MIN_KEY_THRESHOLD, Confirmation
 from quorumseal_addons.release_key.threshold.dkg import DkgContribution, DkgParams, ThresholdKey
 

@@ -9,23 +9,23 @@ import sys
 from collections.abc import Set
 from typing import Final
 
-from quorumseal.addon_api.host import AgentHost, open_host
+from quorumseal.addon_api.host_interfaces import AgentHost, open_host
 from quorumseal.addon_api.proposals import propose
 from quorumseal.cli.options import home_option
 from quorumseal.cli.prompts import is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
-from quorumseal.governance.changes import PolicyEditOptions
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_share_holders import find_old_shares
 from quorumseal.governance.policy_config import policy_config_of
+from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import all_of, holders_text
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import require_readable
-from quorumseal.rules.policies import all_policies
+from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.policy_settings import KeyShareHolders
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal_addons.release_key.threshold.creation import (

@@ -12,7 +12,7 @@ from coordinator.server.settings import DataDirectory, change_setting
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.notes import RequestNotes
+from quorumseal.rules.statement_notes import RequestNotes
 from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.transport import Transport
 from signer_agent.agent import Agent

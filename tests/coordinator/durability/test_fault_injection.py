@@ -18,7 +18,7 @@ import psycopg
 import pytest
 
 from quorumseal.kernel.entries import EntryType, read_entry
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from signer_agent.agent import Agent
 from tests.coordinator.durability.cluster import UNREACHABLE, CoordinatorCluster, is_acknowledged
 from tests.harness.agents import code_of

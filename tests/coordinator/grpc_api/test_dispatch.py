@@ -17,7 +17,7 @@ import pytest
 from coordinator.grpc_api.servicer import MAX_MESSAGE_BYTES
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import Evidence
+from quorumseal.rules.statement_notes import Evidence
 from quorumseal.wire.protobuf_conversion import SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually

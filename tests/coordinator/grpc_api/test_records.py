@@ -4,7 +4,7 @@ from typing import Any, get_args, get_type_hints
 from google.protobuf.descriptor import Descriptor
 
 from quorumseal.frozen import Frozen, visible_field_names
-from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of
 

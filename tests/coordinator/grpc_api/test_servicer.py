@@ -11,7 +11,7 @@ from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES, SALT_BYTES, Attachment
-from quorumseal.rules.notes import DecisionNotes, Evidence
+from quorumseal.rules.statement_notes import DecisionNotes, Evidence
 from quorumseal.wire.protobuf_conversion import read_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually

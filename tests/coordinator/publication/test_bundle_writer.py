@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter, PublishDirectory
-from quorumseal.kernel.status import open_status
+from quorumseal.kernel.status_file import open_status
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from tests.harness.database_org import DatabaseOrg, eventually, refuses
 from tests.harness.documents import DAY

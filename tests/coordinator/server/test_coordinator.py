@@ -13,7 +13,7 @@ from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.coordinator import Coordinator, running
 from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.settings import port_of
-from quorumseal.addon_api.host import AddOnHost
+from quorumseal.addon_api.host_interfaces import AddOnHost
 from quorumseal.errors import UserFacingError
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign

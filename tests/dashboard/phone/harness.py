@@ -20,12 +20,12 @@ from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
-from quorumseal.record.findings import Finding, write_findings
-from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.finding_types import Finding, write_findings
+from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import ceremonies_of
-from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from quorumseal_addons.dashboard.settings import DashboardSettings
 from quorumseal_addons.dashboard.web.app import make_app

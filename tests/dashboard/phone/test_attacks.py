@@ -12,10 +12,10 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.strict_json.objects import field_specs
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness, attach
 from tests.harness.authenticators import PAGE

@@ -8,9 +8,9 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
 from playwright.sync_api import Route
 
-from quorumseal.record.record import ReleaseState
+from quorumseal.record.release_record import ReleaseState
 from quorumseal.rules.ceremony_state import EndReason, load_ceremony
-from quorumseal.rules.validity import Validity
+from quorumseal.rules.release_validity import Validity
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
 from tests.harness.authenticators import PAGE

@@ -11,7 +11,7 @@ from typing import Final
 from xml.etree import ElementTree
 
 from quorumseal.artifacts.finder import is_manifest
-from quorumseal.record.findings import write_findings
+from quorumseal.record.finding_types import write_findings
 from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.files import read_file
 from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError

@@ -15,12 +15,12 @@ from quorumseal.consumer.trust_context import load_trust_context, read_trust_fil
 from quorumseal.consumer.verification import VerifyOptions
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.kernel.status import StatusFile
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.kernel.status_file import StatusFile
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.audit.log_verification.consistency import compare_document
 from quorumseal_addons.audit.log_verification.context import AuditContext, Period
 from quorumseal_addons.audit.log_verification.replay import Replay
+from quorumseal_addons.audit.log_verification.split_views import compare_document
 from quorumseal_addons.audit.log_verification.temporary_store import open_temporary_store
 from quorumseal_addons.exports import approvals_command
 from quorumseal_addons.images import verification

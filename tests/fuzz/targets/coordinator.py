@@ -42,8 +42,8 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
-from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.rules.notes import KeyBlock
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.rules.statement_notes import KeyBlock
 from quorumseal.wire.auth_tokens import AUTH_HEADER, AuthToken
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci.oidc_admission import OidcAdmission

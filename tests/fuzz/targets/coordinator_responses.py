@@ -18,13 +18,13 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.policy_context import load_policy_context
+from quorumseal.governance.policy_history import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_first_policy, check_sponsored
-from quorumseal.governance.review import review_change
+from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import write_payload
 from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import awaited_signers, check_valid_successor, merge_proposals

@@ -13,11 +13,11 @@ from quorumseal.errors import QuorumsealError, quoted
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.signers import Key, load_key
-from quorumseal.kernel.trust import read_trust
+from quorumseal.kernel.trust_file import read_trust
 from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
 from quorumseal.terminal.untrusted_text import lookalike_warning, quote_untrusted_name, shell_quote, visible
 from quorumseal.wire.protobuf_conversion import read_object
 from tests.fuzz.attacker import Attacker, CompromiseLevel

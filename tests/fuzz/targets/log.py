@@ -24,16 +24,16 @@ from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
-from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.attachments import AttachmentSet
-from quorumseal.record.requests import record_requests
+from quorumseal.record.request_summary import record_requests
 from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.notes import Extension, KeyBlock, Reminder
-from quorumseal.rules.policies import read_policy
-from quorumseal.rules.state import LogState, append_entry, read_snapshot, start_log, write_snapshot
+from quorumseal.rules.policy_lookup import read_policy
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_timer_at
+from quorumseal.rules.statement_notes import Extension, KeyBlock, Reminder
 from quorumseal.wire.protobuf_conversion import read_object
 from quorumseal_addons.dashboard.phone.routes import take_decision, take_enrollment
 from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement

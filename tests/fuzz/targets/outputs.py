@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
-from quorumseal.addon_api import images, inspectors
+from quorumseal.addon_api import image_lookup, inspectors
 from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.record.findings import arrange_findings, read_findings, write_findings
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.record.finding_types import arrange_findings, read_findings, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal_addons.images import lookup_worker
 from quorumseal_addons.inspect.evidence import evaluation
@@ -39,13 +39,13 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
         return Image(digest=digest, platforms=(platform,), is_index=False)
 
     with patch.multiple(lookup_worker, Repository=Mock(), inspect_image=find):
-        found = lookup_worker.describe_all(read_file(question, images.ImageQueries).images)
-        return write_file(images.ImageDescriptions(images=tuple(found)))
+        found = lookup_worker.describe_all(read_file(question, image_lookup.ImageQueries).images)
+        return write_file(image_lookup.ImageDescriptions(images=tuple(found)))
 
 
 def _read_descriptions(answer: bytes) -> bool:
-    with patch.object(images, "run_worker", lambda *_, **__: answer):
-        described = images.describe([images.ImageQuery(address=_PINNED.decode())])
+    with patch.object(image_lookup, "run_worker", lambda *_, **__: answer):
+        described = image_lookup.describe([image_lookup.ImageQuery(address=_PINNED.decode())])
     found = {artifact.digest.sha256.hex() for image in described for artifact in image.artifacts}
     check_honest(all(digest.encode() in answer for digest in found), found)
     return True
@@ -79,7 +79,7 @@ def read_output(data: bytes) -> bool:
 
 
 def outputs() -> Iterator[bytes]:
-    wanted = images.ImageQueries(images=(images.ImageQuery(address=_PINNED.decode()),))
+    wanted = image_lookup.ImageQueries(images=(image_lookup.ImageQuery(address=_PINNED.decode()),))
     yield b"\0" + _describe("", write_file(wanted))
     inspection = inspectors.InspectionResult(
         findings=_FINDINGS, checks=frozenset({"tests"}), failed=frozenset({"scan"})

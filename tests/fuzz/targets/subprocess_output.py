@@ -9,7 +9,7 @@ from subprocess import CompletedProcess
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal.record.findings import read_findings, write_findings
+from quorumseal.record.finding_types import read_findings, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents import sandboxed_reader
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory

@@ -18,7 +18,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
 from quorumseal.wire.protobuf_conversion import read_object

@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.artifact_files import ArtifactFile
-from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses, open_status
-from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.status_file import VerifiedStatus, check_fresh, merge_statuses, open_status
+from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.fuzz.attacker import CompromiseLevel, honest_drafts, seal

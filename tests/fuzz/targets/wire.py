@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError
 from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
-from quorumseal.record.findings import Finding, read_findings, write_findings
+from quorumseal.record.finding_types import Finding, read_findings, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.wire import transfer_files

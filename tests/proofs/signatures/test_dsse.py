@@ -14,8 +14,8 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.signatures import dsse
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, Envelope, Signature
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, P256PrivateKey, PrivateKey, PublicKey, Scheme
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from tests.proofs.error_assertions import refuses
 
 ALICE: PrivateKey = Ed25519PrivateKey(b"\x01" * 32)

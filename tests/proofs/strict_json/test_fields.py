@@ -7,8 +7,8 @@ from enum import StrEnum
 import pytest
 
 from quorumseal.errors import FormatError
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from tests.proofs.error_assertions import refuses
 
 

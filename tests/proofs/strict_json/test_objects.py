@@ -9,7 +9,6 @@ from typing import Annotated
 import pytest
 
 from quorumseal.errors import FormatError
-from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     AnyObject,
@@ -23,6 +22,7 @@ from quorumseal.proofs.strict_json.objects import (
     Utf8,
     hex_format,
 )
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from tests.proofs.error_assertions import refuses
 
 HASH = b"\x07" * 32

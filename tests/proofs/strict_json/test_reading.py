@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quorumseal.errors import FormatError
-from quorumseal.proofs.strict_json.document import (
+from quorumseal.proofs.strict_json.parser_and_writer import (
     DEFAULT_MAX_BYTES,
     MAX_DEPTH,
     MAX_INTEGER,

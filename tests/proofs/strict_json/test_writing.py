@@ -8,7 +8,7 @@ import rfc8785
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue, read_json, write_json
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, JsonValue, read_json, write_json
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 names = st.text(st.characters(codec="ascii"), max_size=4)

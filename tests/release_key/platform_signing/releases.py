@@ -10,7 +10,7 @@ from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.policies import load_policy
+from quorumseal.rules.policy_lookup import load_policy
 from quorumseal_addons.release_key.signing_host import adopt_policy
 from tests.harness.documents import MINUTE, subject
 from tests.harness.grpc_org import now

@@ -20,9 +20,9 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
-from quorumseal.rules.state import LogState
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
 from quorumseal_addons.release_key.threshold.holder import KeyShareHolder, StoredShares

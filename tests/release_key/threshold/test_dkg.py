@@ -9,7 +9,7 @@ import pytest
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
-from quorumseal.proofs.strict_json.document import write_json
+from quorumseal.proofs.strict_json.parser_and_writer import write_json
 from quorumseal_addons.release_key.threshold import dkg
 from quorumseal_addons.release_key.threshold.dkg import (
     DkgParams,

@@ -13,13 +13,13 @@ import pytest
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
-from quorumseal.governance.drafts import default_expiry
-from quorumseal.governance.review import review_change
+from quorumseal.governance.proposal_builder import default_expiry
+from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import read_file, read_payload, write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.kernel.status import Status, StatusFile
-from quorumseal.keys.sources import unlock_key
+from quorumseal.kernel.status_file import Status, StatusFile
+from quorumseal.keys.key_loader import unlock_key
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.wire.transport import LogPage
 from signer_agent.organization.join_command import _has_signed_new_log

@@ -5,9 +5,9 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.record.attachments import AttachmentSet
-from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.notes import Evidence, RequestNotes
+from quorumseal.rules.statement_notes import Evidence, RequestNotes
 from signer_agent.review.log_findings import (
     find_other_signers_warnings,
     find_suspicious_names,

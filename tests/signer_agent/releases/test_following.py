@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.notes import RequestNotes
+from quorumseal.rules.statement_notes import RequestNotes
 from quorumseal.wire.invitations import Invitation
 from signer_agent.replica.replica import Replica
 from tests.harness.agents import branch_of

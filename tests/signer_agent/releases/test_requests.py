@@ -10,9 +10,9 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.calendar import BusinessCalendar, read_duration
 from quorumseal.rules.ceremony_state import EndReason
-from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.policy_settings import PolicySettings
-from quorumseal.rules.statements import read_statement
+from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_notes import Reminder, Report
 from quorumseal.system.deadlines import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import DecisionNotes
+from quorumseal.rules.statement_notes import DecisionNotes
 from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_transfer_file
 from signer_agent.agent import Agent
 from signer_agent.offline_transfer import deliver_transfer, write_log_export

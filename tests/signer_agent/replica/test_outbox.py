@@ -6,7 +6,7 @@ import pytest
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import DecisionNotes
+from quorumseal.rules.statement_notes import DecisionNotes
 from tests.harness.agents import AgentFactory, code_of
 from tests.harness.documents import approval, rejection, sign
 from tests.harness.in_memory_org import ROLES

@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Extracts the history that is needed to draft and check policies from a signer's own copy of the log.
+
+Drafts and checks rely on this verified history, so a malicious coordinator cannot misrepresent past keys or
+releases to them.
+
+This module also determines which commit entries provably existed before a key was stolen. A commit entry
+records that a request reached its quorum. When a stolen key is revoked, its signatures remain valid up to the
+last commit entry that predates the theft (the revoked key's ``good_until`` field).
+
+The dates in log entries and statements cannot be trusted for this. A thief who works with the coordinator can
+backdate a release so that it survives the revocation, and any signer can date a statement in the future so
+that legitimate releases are invalidated. Only two kinds of evidence are accepted, and either is sufficient:
+
+1. The signer's own replica stored the commit entry before the theft, according to the signer's own clock.
+2. A threshold of witnesses cosigned the commit entry before the theft, not counting revoked keys.
+
+Without the second kind, a signer who was offline or has a new laptop would invalidate legitimate releases.
+"""
+
+from collections.abc import Callable, Mapping, Set
+from datetime import datetime, timedelta
+from typing import Final, TypeAlias
+
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.signers import Key
+from quorumseal.rules import index_keys
+from quorumseal.rules.cosignatures import VerifiedCosignature, open_cosignature
+from quorumseal.rules.key_blocks import MAX_VOTE_TIME, all_blocks, listed_keys
+from quorumseal.rules.log_state import LogState, outcomes_of
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.policy_lookup import all_policies, find_first_position
+from quorumseal.rules.policy_settings import agent_keys_of
+
+StoredBefore: TypeAlias = Callable[[datetime], int]
+"""A function that returns how many entries the signer's own replica had stored before a given time."""
+_COSIGNATURE_PRECISION: Final = timedelta(seconds=1)
+"""A cosignature's time is rounded down to a whole second."""
+Owners: TypeAlias = Mapping[str, tuple[str, Key]]
+"""Maps the ID of every key that any policy has listed to the name of its owner and the key itself."""
+RELEASE_KEY: Final = "the releases"
+"""The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
+UNKNOWN_OWNER: Final = "an unknown owner"
+"""The placeholder for the owner of a key that no policy has ever listed."""
+
+
+class CommitTimes:
+    """Finds the commit entries that existed before a given time, and caches the verified cosignatures."""
+
+    def __init__(self, history: LogHistory, stored_before: StoredBefore) -> None:
+        self._history, self._stored_before = history, stored_before
+        self._logs = {logged.policy.digest: logged.policy.log for logged in all_policies(history)}
+        self._opened: dict[int, tuple[VerifiedCosignature, int]] = {}
+
+    def commits_before(self, instant: datetime, distrusted: Set[str]) -> set[str]:
+        """Return the digests of the commit entries that provably existed before ``instant``.
+
+        Evidence for one commit entry also covers all earlier entries, so the search goes backward and stops
+        at the first commit entry that has evidence. Cosignatures by the keys in ``distrusted`` are ignored.
+        """
+        stored = self._stored_before(instant)
+        commits = [*self._history.find(index_keys.COMMITS)]
+        notes = [*self._history.find(index_keys.COSIGNATURES)]
+        seen_by: dict[str, int] = {}  # For each witness, how many entries it had seen before the instant.
+        while commits and commits[-1].position >= stored:
+            commit = commits[-1]
+            while notes and notes[-1].position > commit.position:
+                cosignature, size = self._open(notes.pop())
+                if (
+                    cosignature.at + _COSIGNATURE_PRECISION <= instant
+                    and cosignature.key.id not in distrusted
+                ):
+                    seen_by[cosignature.witness] = max(size, seen_by.get(cosignature.witness, 0))
+            witnesses = sum(size > commit.position for size in seen_by.values())
+            if witnesses >= self._logs[commit.entry.policy].threshold:
+                break
+            commits.pop()
+        return {commit.entry.digest for commit in commits}
+
+    def _open(self, note: StoredEntry) -> tuple[VerifiedCosignature, int]:
+        """Return a verified cosignature and the number of entries it covers, including earlier logs."""
+        if note.position not in self._opened:
+            log = self._logs[note.entry.policy]
+            cosignature = open_cosignature(note.entry, log)
+            first = find_first_position(self._history, log.origin) or 0
+            self._opened[note.position] = cosignature, first + cosignature.checkpoint.size
+        return self._opened[note.position]
+
+
+class PolicyContext(Frozen):
+    """The current state of the log, and the parts of its history that are relevant to a policy change."""
+
+    state: LogState
+    history: LogHistory
+    outcomes: tuple[Outcome, ...]
+    """All approved requests in order, such as releases and revocations."""
+    heads: tuple[str, ...]
+    """The hash chain over ``outcomes``: ``heads[n]`` is the digest that covers the first n outcomes."""
+    owners: Owners
+    first_listed: Mapping[str, int]
+    """For each key, the position of the first policy that listed it."""
+    last_listed: Mapping[str, int]
+    """For each key, the position of the last policy that listed it."""
+    blocked_at: Mapping[str, datetime]
+    """For each blocked key, the time of the first vote that led to the block."""
+    reported_stolen: frozenset[str]
+    """The blocked keys that were reported by a key of the same owner. A thief may have made that report."""
+    commit_times: CommitTimes
+
+    def head_before(self, theft: datetime, stolen: Set[str]) -> str:
+        """Return ``good_until`` for stolen keys: the hash of the outcomes that provably predate the theft."""
+        distrusted = {*stolen, *(key.id for key in self.state.policy.revoked_keys)}
+        earlier = self.commit_times.commits_before(theft, distrusted)
+        counts = (count for count, outcome in enumerate(self.outcomes, 1) if outcome.commit in earlier)
+        return self.heads[max(counts, default=0)]
+
+
+def owners_in(history: LogHistory) -> Owners:
+    """Return every signing key, agent key, and release key that any policy has listed, with its owner."""
+    owners: dict[str, tuple[str, Key]] = {}
+    for logged in all_policies(history):
+        policy = logged.policy
+        owners |= {key.id: (signer.name, key) for signer in policy.signers for key in signer.keys}
+        owners |= {key.key.id: (key.name, key.key) for key in agent_keys_of(policy)}
+        owners |= {key.key.id: (RELEASE_KEY, key.key) for key in policy.release_keys}
+    return owners
+
+
+def load_policy_context(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
+    """Build the context from a verified log. ``stored_before`` tells when the replica stored its entries."""
+    # Votes that expired without support are ignored. They would otherwise date a later theft far too early.
+    blocks = [(logged.entry.at, block) for logged, block in all_blocks(history)]
+    blocked_at = {}
+    for key_id in state.blocked:
+        times = [at for at, block in blocks if key_id in block.keys]
+        blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
+    reported = {key_id for _, block in blocks if block.signer == block.owner for key_id in block.keys}
+    first_listed: dict[str, int] = {}
+    last_listed: dict[str, int] = {}
+    for adopted in all_policies(history):
+        listed = dict.fromkeys(listed_keys(adopted.policy, adopted.root), adopted.position)
+        first_listed, last_listed = listed | first_listed, last_listed | listed
+    outcomes = outcomes_of(state, history)
+    return PolicyContext(
+        state=state,
+        history=history,
+        outcomes=outcomes,
+        heads=heads_of(outcomes),
+        owners=owners_in(history),
+        first_listed=first_listed,
+        last_listed=last_listed,
+        blocked_at=blocked_at,
+        reported_stolen=state.blocked & reported,
+        commit_times=CommitTimes(history, stored_before),
+    )

@@ -1,0 +1,219 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Collects what a policy administrator needs to know before signing a proposal.
+
+A review assumes that the proposal has already passed ``proposal_checks``. Besides the differences, it reports
+effects that are not obvious from them, such as the releases that become invalid when a key is revoked.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.governance.key_share_holders import find_holder_warnings
+from quorumseal.governance.policy_config import SignerThreshold
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_history import UNKNOWN_OWNER, PolicyContext
+from quorumseal.governance.policy_warnings import find_warnings
+from quorumseal.governance.proposal_builder import keyring_of
+from quorumseal.governance.report_types import PolicyChange, PolicyNotice, notice
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.proofs.signatures.dsse import Signature
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.policy_lookup import all_policies
+from quorumseal.rules.policy_settings import unblocks_of
+from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
+from quorumseal.rules.release_validity import Validity, validity_of
+
+
+class ProposalReview(Frozen):
+    """The changes that a proposal makes, and their effects."""
+
+    differences: tuple[PolicyChange, ...]
+    consequences: tuple[PolicyNotice, ...]
+    """Expected effects of adopting the proposal, such as the interruption of open requests."""
+    warnings: tuple[PolicyNotice, ...]
+    unknowns: tuple[PolicyNotice, ...]
+    """Questions that Quorumseal cannot answer, so the signer has to ask another person."""
+    invalidated: tuple[str, ...]
+    """The releases that become invalid because they depend on a revoked key, as ``PRODUCT@VERSION``."""
+    unproven: tuple[str, ...]
+    """The invalidated releases that the log dates before the theft, but without evidence for that date."""
+    signed_by: tuple[str, ...]
+    """The current administrators who have already signed the whole proposal."""
+
+
+def review_change(
+    proposal: Proposal, context: PolicyContext, *, since: datetime | None = None, at: datetime
+) -> ProposalReview:
+    """Review a proposal whose signatures have already been verified.
+
+    ``since`` is the time at which the revoked keys were stolen, if it is known. Warnings that also apply to
+    the current policy are omitted, so that the new warnings stand out.
+    """
+    state, policy = context.state, proposal.policy
+    root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
+    invalidated = tuple(committed_at)
+    unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
+    existing_warnings = find_warnings(state.root, state.policy, at=at)
+    return ProposalReview(
+        differences=compare_policies(state.root, state.policy, root, policy, context.owners),
+        consequences=(*_revocation_effects(policy, context), *_log_effects(proposal, state)),
+        warnings=(
+            *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
+            *([notice("releases_unproven", releases=unproven)] if unproven else []),
+            *_warn_of_lost_bundles(policy, context, at),
+            *_warn_of_suspect_keys(policy, context),
+            *_warn_of_keys_added_since_theft(policy, context),
+            *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
+            *find_holder_warnings([logged.policy for logged in all_policies(context.history)], policy),
+            *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
+        ),
+        unknowns=tuple(_unknowns(policy, state.policy)),
+        invalidated=invalidated,
+        unproven=unproven,
+        signed_by=sponsors_of(proposal, state),
+    )
+
+
+def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:
+    """Return the proposal's sponsors: the current administrators who have signed all of its documents.
+
+    A proposed root of trust can list any key under any name. A signature on the policy alone would therefore
+    let an attacker pose as an administrator, so the same name must have signed with a current key too.
+    """
+    names = _signer_names(proposal.root or state.root, proposal.policy_signatures)
+    if proposal.root is not None:
+        names &= _signer_names(state.root, proposal.root_signatures)
+    return tuple(sorted(names))
+
+
+def blocked_signers_of(proposal: Proposal, state: LogState) -> list[str]:
+    """Return the administrators who signed a proposal with a blocked key, which may have been stolen."""
+    signatures = (*proposal.root_signatures, *proposal.policy_signatures)
+    blocked = [signature for signature in signatures if signature.keyid in state.blocked]
+    return sorted(_signer_names(state.root, blocked) | _signer_names(proposal.root or state.root, blocked))
+
+
+def missing_signatures(proposal: Proposal, state: LogState) -> list[SignerThreshold]:
+    """Return how many signatures a proposal still needs, and who can provide them.
+
+    There can be two requirements, because the current administrators sign a new root of trust, and the new
+    administrators sign the policy. A requirement is omitted if satisfying the other one also satisfies it.
+    Administrators whose keys are all blocked are named only if too few others remain.
+    """
+    awaited = set(awaited_signers(proposal, state))
+    documents = [(proposal.root or state.root, proposal.policy_signatures)]
+    if proposal.root is not None:
+        documents.append((state.root, proposal.root_signatures))
+    required = set()
+    for root, signatures in documents:
+        unsigned = awaited - _signer_names(root, signatures)
+        candidates = [signer for signer in root.signers if signer.name in unsigned]
+        unblocked = [signer for signer in candidates if {key.id for key in signer.keys} - state.blocked]
+        if (missing := count_seats(root.quorum) - len(signatures)) > 0:
+            signers = unblocked if len(unblocked) >= missing else candidates
+            required.add((missing, frozenset(signer.name for signer in signers)))
+    return [
+        SignerThreshold(threshold=missing, names=tuple(sorted(names)))
+        for missing, names in required
+        if not any(more >= missing and fewer <= names for more, fewer in required - {(missing, names)})
+    ]
+
+
+def _signer_names(root: Root, signatures: Sequence[Signature]) -> set[str]:
+    ids = {signature.keyid for signature in signatures}
+    return {signer.name for signer in root.signers if any(key.id in ids for key in signer.keys)}
+
+
+def _newly_revoked(policy: Policy, context: PolicyContext) -> dict[int, list[str]]:
+    """Group the owners of newly revoked keys by the number of outcomes for which the keys remain valid."""
+    owners: dict[int, list[str]] = {}
+    for key in policy.revoked_keys:
+        if key not in context.state.policy.revoked_keys:
+            owner = context.owners[key.id][0] if key.id in context.owners else UNKNOWN_OWNER
+            owners.setdefault(context.heads.index(key.good_until), []).append(owner)
+    return owners
+
+
+def _latest_commits(context: PolicyContext, count: int) -> list[CeremonyState]:
+    return find_ceremonies(context.history, index_keys.COMMITS, newest=count)
+
+
+def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Report the point in the log after which the signatures of each newly revoked key are invalid."""
+    for count, owners in sorted(_newly_revoked(policy, context).items()):
+        if count == 0:
+            yield notice("revoked_entirely", owners={*owners})
+        else:
+            last = _latest_commits(context, len(context.outcomes) - count + 1)[0]
+            yield notice("revoked_after", owners={*owners}, request=last.request, at=last.chain[-1].entry.at)
+
+
+def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
+    """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
+    state, total = context.state, len(context.outcomes)
+    unaffected = min(_newly_revoked(policy, context), default=total)
+    new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
+    return {
+        f"{ceremony.request.product}@{ceremony.request.version}": ceremony.chain[-1].entry.at
+        for ceremony in (_latest_commits(context, total - unaffected) if unaffected < total else ())
+        if ceremony.request.action.releases
+        and validity_of(ceremony, new_state, context.history, at=at).condition is Validity.REVOKED_KEY
+        and validity_of(ceremony, state, context.history, at=at).condition is not Validity.REVOKED_KEY
+    }
+
+
+def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) -> Iterator[PolicyNotice]:
+    """Warn about commit entries that still await a cosignature when their witnesses or log key change."""
+    pending = context.state.cosignatures
+    remaining = {commit.request for commit in pending.with_log(context.state.policy.log, policy.log).commits}
+    lost = (commit for commit in pending.commits if commit.request not in remaining and at < commit.until)
+    requests = (load_ceremony(context.history, commit.request).request for commit in lost)
+    if releases := [f"{request.product}@{request.version}" for request in requests]:
+        yield notice("bundles_lost", releases=releases)
+
+
+def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
+    before, after = keyring_of(context.state.policy), keyring_of(policy)
+    first_listed, heads = context.first_listed, context.heads
+    for count, victims in sorted(_newly_revoked(policy, context).items()):
+        last_good = [logged.position for logged in context.history.find(index_keys.head(heads[count]))[:1]]
+        for name in sorted(after.signing.keys() & victims):
+            joined = min(first_listed[key] for key, (owner, _) in context.owners.items() if owner == name)
+            for key in after.keys_of(name):
+                if key in before.keys_of(name) and first_listed[key.id] > max([joined, *last_good]):
+                    yield notice("key_added_since_theft", name=name, key=key)
+
+
+def _log_effects(proposal: Proposal, state: LogState) -> Iterator[PolicyNotice]:
+    if proposal.policy.log.origin != state.policy.log.origin:
+        yield notice("new_log", inherited=len(proposal.inherited))
+    if requests := [ceremony.request for ceremony in state.open_ceremonies.values()]:
+        releases = [f"{request.product}@{request.version}" for request in requests]
+        yield notice("requests_interrupted", releases=releases)
+
+
+def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
+    """Warn about blocked keys that the policy does not revoke, and about former keys that it lists again."""
+    state = context.state
+    if owners := {context.owners[key][0] for key in context.owners.keys() & unresolved_blocks(policy, state)}:
+        yield notice("blocked_keys_not_revoked", owners=owners)
+    before, after = keyring_of(state.policy), keyring_of(policy)
+    for name in after.signing:
+        for key in after.keys_of(name):
+            if key.id in context.owners and key not in before.keys_of(name):
+                yield notice("key_reused", name=name, former_owner=context.owners[key.id][0], key=key)
+
+
+def _unknowns(policy: Policy, current: Policy) -> Iterator[PolicyNotice]:
+    before, after = keyring_of(current), keyring_of(policy)
+    if names := [name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))]:
+        yield notice("confirm_new_keys", names=names)
+    if unblocks_of(policy):
+        yield notice("confirm_unblocked_keys")
+    if (before.origin, before.log_key) != (after.origin, after.log_key):
+        yield notice("confirm_log_change")

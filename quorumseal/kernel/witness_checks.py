@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The checks that a witness runs on each log entry before it cosigns (W1 to W5).
+
+These rules cover what only a reader of the whole log can know: that a commit includes every decision that was
+logged in its ceremony, that a request is not reopened to escape a veto, and that a status entry reflects all
+outcomes. Witnesses, the coordinator, and the audit all run these checks, but a consumer who verifies a
+release does not.
+"""
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.approval_checks import commit_ceremony
+from quorumseal.kernel.ceremony import Ceremony, add_decision, check_continues, open_ceremony
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of, next_head, read_body
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.root_chain import SignedPolicy, open_policy
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.signed_note import Checkpoint
+from quorumseal.proofs.strict_json.objects import Inline, JsonObject
+
+
+class PolicyEntryBody(JsonObject):
+    """The body of a policy entry."""
+
+    signed: Inline[SignedPolicy]
+    inherited: tuple[Outcome, ...]
+    """The outcomes carried over from earlier logs. This is empty except in the first entry of a log."""
+
+
+class WitnessState(Frozen):
+    """What a witness needs in order to check the next entry. It does not include the entries themselves."""
+
+    policy: Policy
+    """The active policy."""
+    tree: Frontier
+    at: datetime
+    """The time of the latest entry."""
+    open: Mapping[str, Ceremony]
+    """The ceremonies that have not ended, keyed by request digest."""
+    opened: Mapping[str, datetime]
+    """The expiry of each request opened under this policy, by digest. Expired requests may be dropped."""
+    outcomes: tuple[Outcome, ...]
+    head: str
+    settled: int
+    """The number of outcomes that existed when the active policy was logged."""
+
+    @property
+    def checkpoint(self) -> Checkpoint:
+        """The checkpoint after the latest entry, which is the only checkpoint that the witness may cosign."""
+        return Checkpoint(self.policy.log.origin, self.tree.size, self.tree.root())
+
+
+def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
+    """Check the first entry that a witness reads, and return the witness's initial state.
+
+    The entry must contain a policy that was signed by the root with the digest ``pinned``, or by a successor.
+    """
+    require(entry.type is EntryType.POLICY, "log.policy")
+    body = read_body(entry, PolicyEntryBody)
+    witness_state = _begin_log(open_policy(body.signed, pinned), body.inherited, entry)
+    return _record(witness_state, entry, at)
+
+
+def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> WitnessState:
+    """Check the next entry, which may also start a new log, and return the updated state.
+
+    ``at`` is the current time according to the witness's own clock.
+
+    Raises:
+        QuorumsealError: The entry breaks a rule, so the witness must not cosign a checkpoint that includes
+            it.
+    """
+    require(witness_state.at <= entry.at, "log.time")  # W1
+    match entry.type:
+        case EntryType.POLICY:
+            witness_state = _adopt_policy(witness_state, entry)
+        case EntryType.STATEMENT if entry.previous is None:
+            witness_state = _apply_request(witness_state, entry)
+        case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
+            witness_state = _continue_ceremony(witness_state, entry)
+        case EntryType.STATUS:
+            require(entry.records_head(witness_state.head), "log.status")  # W4
+        case _:
+            pass  # Only W1 applies to notes, which exist for the coordinator's own rules.
+    return _record(witness_state, entry, at)
+
+
+def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessState:
+    """Check an entry's time and policy (W1), and add the entry to the Merkle tree."""
+    require(entry.at - MAX_CLOCK_SKEW <= at, "log.time")
+    require(entry.policy == witness_state.policy.digest, "log.policy")
+    tree, _ = witness_state.tree.extend([leaf_hash(entry.data)])
+    return replace(witness_state, tree=tree, at=entry.at)
+
+
+def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    body, old = read_body(entry, PolicyEntryBody), witness_state.policy
+    new = open_policy(body.signed, old.root)
+
+    # A new origin starts a new log (W5). Policies may have been lost with the old log, but the new log must
+    # inherit every revocation that is still in effect, and every outcome since the last policy entry.
+    if new.log.origin != old.log.origin:
+        require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
+        active_revocations = {
+            outcome
+            for outcome in witness_state.outcomes
+            if outcome.revocation and outcome.revocation.is_active_at(entry.at)
+        }
+        require(
+            {*active_revocations, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),
+            "log.outcomes",
+        )
+        return _begin_log(new, body.inherited, entry)
+
+    # Outcomes can be added while a policy is being signed, so ``seen`` may lag behind. It must still cover
+    # all outcomes before the previous policy entry (W2), which V3 relies on.
+    heads = heads_of(witness_state.outcomes)
+    require(new.history == old.lineage, "log.policy")
+    require(new.seen in heads[witness_state.settled :] and not body.inherited, "log.outcomes")
+    _check_good_until(new, heads)
+    return replace(witness_state, policy=new, open={}, opened={}, settled=len(witness_state.outcomes))
+
+
+def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
+    """Start a new log (W5). The hash in the policy's ``seen`` field authenticates the inherited outcomes."""
+    heads = heads_of(inherited)
+    require(policy.seen == heads[-1], "log.outcomes")
+    _check_good_until(policy, heads)
+    return WitnessState(
+        policy=policy,
+        tree=Frontier(),
+        at=entry.at,
+        open={},
+        opened={},
+        outcomes=inherited,
+        head=heads[-1],
+        settled=len(inherited),
+    )
+
+
+def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
+    """Require each revoked key's ``good_until`` to be the hash of a prefix of this log's list of outcomes.
+
+    Given any other hash, verifiers would treat the key as revoked for every release that it ever approved.
+    """
+    require({key.good_until for key in policy.revoked_keys} <= set(heads), "log.outcomes")
+
+
+def _apply_request(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    """Open a ceremony (W3). A request can be opened only once, because reopening it would discard a veto."""
+    ceremony = open_ceremony(witness_state.policy, entry)
+    request = ceremony.request
+    require(request.digest not in witness_state.opened and entry.at < request.expires, "log.ceremony")
+    unexpired = {digest: expires for digest, expires in witness_state.opened.items() if entry.at < expires}
+    return replace(
+        witness_state,
+        open={**witness_state.open, request.digest: ceremony},
+        opened={**unexpired, request.digest: request.expires},
+    )
+
+
+def _continue_ceremony(witness_state: WitnessState, entry: Entry) -> WitnessState:
+    """Apply a decision, commit, or abort to an open ceremony (W3).
+
+    An invalid commit is an error and is never skipped. Otherwise, a witness that could not verify the commit
+    would end up with a different list of outcomes than the other witnesses.
+    """
+    digest = entry.ceremony or ""
+    require(digest in witness_state.open, "log.ceremony")
+    others = dict(witness_state.open)
+    ceremony = others.pop(digest)
+    if entry.type is EntryType.ABORT:
+        check_continues(ceremony, entry)
+        return replace(witness_state, open=others)
+    require(entry.at < ceremony.request.expires, "log.ceremony")
+    if entry.type is EntryType.STATEMENT:
+        return replace(witness_state, open={**others, digest: add_decision(ceremony, entry)})
+    outcome = commit_ceremony(ceremony, entry).outcome
+    outcomes, head = (*witness_state.outcomes, outcome), next_head(witness_state.head, outcome)
+    return replace(witness_state, open=others, outcomes=outcomes, head=head)

@@ -1,0 +1,322 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines the release record, and builds it from all requests for one version of a product."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.policy import Action
+from quorumseal.record.attachments import AttachmentSet, shown_digests
+from quorumseal.record.request_summary import NamedDigest as NamedDigest
+from quorumseal.record.request_summary import RequestRecord as RequestRecord
+from quorumseal.record.request_summary import SharedFinding, record_requests
+from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import TimelineEvent, events_of
+from quorumseal.rules.approval_renewal import is_from_job, is_resumable, who_can_renew
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.pending_approvers import who_could_veto
+from quorumseal.rules.release_validity import Validity, ValidityResult, validity_of
+from quorumseal.rules.statement_notes import Report, Unreadable
+
+
+class ReleaseState(StrEnum):
+    """The overall status of a release."""
+
+    WAITING = "waiting"
+    APPROVED = "approved"
+    """The release has its quorum, but its bundle is not published until witnesses cosign the log."""
+    PUBLISHED = "published"
+    REJECTED = "rejected"
+    EXPIRED = "expired"
+    CANCELLED = "cancelled"
+    HELD = "held"
+    REVOKED = "revoked"
+    """The release itself was revoked, depends on a revoked key, or was not carried over to a new log."""
+    LAPSED = "lapsed"
+    """The release's break-glass approval expired without being ratified."""
+
+
+class Verdict(Frozen):
+    """A summary of a release's status, which is shown on the first line of its screens."""
+
+    state: ReleaseState
+    condition: Validity | None
+    """The detailed validity of the release, or None if the release has not been approved."""
+    break_glass: bool
+    until: datetime | None
+    """When the current state ends, such as at a request's deadline or at the end of a hold."""
+    alarms: int
+    """The number of critical findings."""
+    warnings: int
+
+
+class PendingAction(StrEnum):
+    """An action that someone may need to take on a release, listed from least to most urgent."""
+
+    REPORT = "report"
+    RATIFY = "ratify"
+    ASK_AGAIN = "ask-again"
+    RESUME = "resume"
+    RERUN_JOB = "rerun-job"
+    WITNESS = "witness"
+    VETO = "veto"
+    DECIDE = "decide"
+    RENEW = "renew"
+
+
+class NextStep(Frozen):
+    """A pending action, the people who are able to take it, and the digest of the request it applies to."""
+
+    who: tuple[str, ...]
+    do: PendingAction
+    request: str | None = None
+
+
+class ReleaseRecord(Frozen):
+    """Everything that the log says about one version of a product at the time ``as_of``.
+
+    A record is computed on demand, and is never signed or stored. ``--json`` prints its fields.
+    """
+
+    product: str
+    version: str
+    as_of: datetime
+    verdict: Verdict
+    main: str
+    """The digest of the main request, which ``verdict``, ``findings``, and ``files`` describe."""
+    requests: tuple[RequestRecord, ...]
+    """All requests for this version, from oldest to newest."""
+    findings: tuple[SharedFinding, ...]
+    timeline: tuple[TimelineEvent, ...]
+    files: tuple[NamedDigest, ...]
+    evidence: tuple[NamedDigest, ...]
+    witnesses: tuple[str, ...]
+    next: tuple[NextStep, ...]
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the release is revoked or on hold, in which case users must be told not to use it."""
+        return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
+
+    def request(self, digest: str) -> RequestRecord:
+        """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
+        return {request.digest: request for request in self.requests}[digest]
+
+    def awaits(self, name: str) -> bool:
+        """Return whether the named signer can currently approve or veto an open request for this release."""
+        return any(
+            name in step.who and step.do in (PendingAction.DECIDE, PendingAction.VETO) for step in self.next
+        )
+
+
+_STATES: Final = {
+    Validity.GOOD: ReleaseState.PUBLISHED,
+    Validity.PROVISIONAL: ReleaseState.PUBLISHED,
+    Validity.AWAITS_WITNESS: ReleaseState.APPROVED,
+    Validity.HELD: ReleaseState.HELD,
+    Validity.REVOKED: ReleaseState.REVOKED,
+    Validity.REVOKED_KEY: ReleaseState.REVOKED,
+    Validity.UNLISTED: ReleaseState.REVOKED,
+    Validity.LAPSED: ReleaseState.LAPSED,
+    Validity.UNWITNESSED: ReleaseState.EXPIRED,
+}
+"""Maps validity to a release state. If a version was approved several times, the first match is reported."""
+_ABORTED: Final = {EndReason.REJECTED: ReleaseState.REJECTED, EndReason.EXPIRED: ReleaseState.EXPIRED}
+_FIXED_BY_NEW_REQUEST: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
+
+
+def digests_to_read(ceremonies: Sequence[CeremonyState]) -> frozenset[str]:
+    """Return the digests of the reasons, findings, and incident reports that ``make_record`` needs."""
+    return frozenset(digest for ceremony in ceremonies for digest in shown_digests(ceremony) if digest)
+
+
+def make_record(
+    ceremonies: Sequence[CeremonyState],
+    state: LogState,
+    history: LogHistory,
+    attachments: Mapping[str, Attachment],
+    *,
+    at: datetime,
+) -> ReleaseRecord:
+    """Build the release record for one version of a product.
+
+    Args:
+        ceremonies: The state of every request for the version, from oldest to newest. Must not be empty.
+        state: The current state of the log.
+        history: The log's earlier entries.
+        attachments: The attachments that ``digests_to_read`` lists, keyed by digest. The record marks any
+            attachment that is absent as missing.
+        at: The time at which to evaluate deadlines and validity.
+    """
+    attached = AttachmentSet(attachments)
+    by_digest = {ceremony.request.digest: ceremony for ceremony in ceremonies}
+    validities = {
+        ceremony.request.digest: validity_of(ceremony, state, history, at=at)
+        for ceremony in ceremonies
+        if ceremony.is_committed and ceremony.request.action.releases
+    }
+    void_keys = {digest: validity.void_keys for digest, validity in validities.items()}
+    requests = tuple(record_requests(ceremonies, void_keys, state, history, attached, at=at))
+    main = _choose_main(requests, validities)
+    ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
+    verdict = _make_verdict(main, ceremony_state, validity, at)
+    events = (
+        event
+        for request in requests
+        for event in events_of(by_digest[request.digest], request.kind, attached)
+    )
+    evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
+    return ReleaseRecord(
+        product=ceremony_state.request.product,
+        version=ceremony_state.request.version,
+        as_of=at,
+        verdict=verdict,
+        main=main.digest,
+        requests=requests,
+        findings=main.findings,
+        timeline=tuple(sorted(events, key=lambda event: event.at)),
+        files=main.files,
+        evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
+        witnesses=tuple(sorted(ceremony_state.witnessed)),
+        next=(
+            *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
+            *_open_request_steps(requests, by_digest, state),
+            *_steps_after_policy_change(requests, ceremonies, state, history, at),
+        ),
+    )
+
+
+def _choose_main(
+    requests: Sequence[RequestRecord], validities: Mapping[str, ValidityResult]
+) -> RequestRecord:
+    """Choose the request that determines the release's status.
+
+    A request that users may already have a bundle for takes priority over an open request. Otherwise, someone
+    could hide a revocation by making a new request for the same version.
+    """
+
+    def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
+        validity = validities.get(request.digest)
+        if validity is None or validity.condition is Validity.UNWITNESSED:
+            has_stopped = request.ending is EndReason.COMMITTED and request.action is Action.REVOKE
+            return True, not has_stopped, not request.is_open, not request.action.releases
+        return False, list(_STATES).index(validity.condition), False, False
+
+    return min(reversed(requests), key=rank)
+
+
+def _make_verdict(
+    main: RequestRecord, ceremony_state: CeremonyState, validity: ValidityResult | None, at: datetime
+) -> Verdict:
+    state = ReleaseState.WAITING
+    ends: datetime | None = main.commits_at or main.deadline
+    if validity is not None:
+        state, ends = _STATES[validity.condition], validity.until
+    elif main.ending is EndReason.COMMITTED:
+        # This is a hold or revocation of a release whose own entries were lost with an earlier log.
+        ends = ceremony_state.ceremony.until
+        state = (
+            ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
+        )
+    elif main.ending is not None:
+        state, ends = _ABORTED.get(main.ending, ReleaseState.CANCELLED), None
+    marks = [shared.finding.mark for shared in main.findings]
+    return Verdict(
+        state=state,
+        condition=validity.condition if validity else None,
+        break_glass=main.action is Action.BREAK_GLASS,
+        until=ends,
+        alarms=marks.count(Severity.CRITICAL),
+        warnings=marks.count(Severity.WARNING),
+    )
+
+
+def _follow_up_steps(
+    main: CeremonyState,
+    verdict: Verdict,
+    requests: Sequence[RequestRecord],
+    ceremonies: Sequence[CeremonyState],
+    state: LogState,
+) -> Iterator[NextStep]:
+    """Yield the steps that can remain after approval: reporting, ratifying, reapproving, and witnessing."""
+    for ceremony in ceremonies:
+        if (
+            ceremony.is_committed
+            and ceremony.request.action is Action.BREAK_GLASS
+            and not ceremony.declarations(Report)
+        ):
+            involved = {
+                *ceremony.request.requesters,
+                *(decision.decision.signer for decision in ceremony.decisions),
+            }
+            reporters = _people_with_usable_keys(involved, state)
+            yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony.request.digest)
+    rule = state.policy.find_rule(Action.RELEASE, main.request.product)
+    if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
+        requesters = _people_with_usable_keys(
+            (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
+        )
+        if verdict.condition in _FIXED_BY_NEW_REQUEST:
+            yield NextStep(who=requesters, do=PendingAction.ASK_AGAIN)
+        elif verdict.break_glass and verdict.state in (
+            ReleaseState.APPROVED,
+            ReleaseState.PUBLISHED,
+            ReleaseState.LAPSED,
+        ):
+            yield NextStep(who=requesters, do=PendingAction.RATIFY)
+    for waiting in state.cosignatures.commits:
+        if waiting.request == main.request.digest and verdict.state is ReleaseState.APPROVED:
+            absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
+            names = sorted(witness.rpartition("/")[2] for witness in absent)
+            yield NextStep(who=tuple(names), do=PendingAction.WITNESS)
+
+
+def _open_request_steps(
+    requests: Iterable[RequestRecord], ceremonies: Mapping[str, CeremonyState], state: LogState
+) -> Iterator[NextStep]:
+    for request in requests:
+        if request.commits_at is not None or request.is_in_veto_window:
+            holders = who_could_veto(ceremonies[request.digest].ceremony, state.blocked)
+            yield NextStep(who=holders, do=PendingAction.VETO, request=request.digest)
+        elif request.awaits:
+            yield NextStep(who=request.awaits, do=PendingAction.DECIDE, request=request.digest)
+
+
+def _steps_after_policy_change(
+    requests: Sequence[RequestRecord],
+    ceremonies: Sequence[CeremonyState],
+    state: LogState,
+    history: LogHistory,
+    at: datetime,
+) -> Iterator[NextStep]:
+    for request, ceremony in zip(requests, ceremonies, strict=True):
+        if is_resumable(ceremony, ceremonies, state, at=at):
+            if is_from_job(ceremony):
+                yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
+            else:
+                yield NextStep(
+                    who=(ceremony.request.signer,), do=PendingAction.RESUME, request=request.digest
+                )
+        elif (
+            names := who_can_renew(ceremony, ceremonies, request.awaits, state, history)
+            if request.awaits
+            else ()
+        ):
+            yield NextStep(who=names, do=PendingAction.RENEW, request=request.digest)
+
+
+def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:
+    """Return the named signers who are people and have an unblocked key other than a passkey (D1)."""
+    wanted = set(names)
+    persons = (signer for signer in state.policy.signers if signer.name in wanted and not signer.machine)
+    able = (
+        signer
+        for signer in persons
+        if any(not (key.is_passkey or key.id in state.blocked) for key in signer.keys)
+    )
+    return tuple(sorted(signer.name for signer in able))

@@ -1,0 +1,257 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Summarizes each request in a release record: its files, approvals, pending approvers, and findings."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from datetime import datetime, timedelta
+from functools import cache
+
+from quorumseal.frozen import Frozen, Hidden
+from quorumseal.kernel.ceremony import SignedDecision
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Decision, Rejection
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.finding_types import Finding, arrange_findings
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.pending_approvers import invited_approvers, tally_of
+from quorumseal.rules.termination import commit_cutoff, commits_at, find_end_reason
+
+
+class NamedDigest(Frozen):
+    """The name and digest of a release artifact or an evidence file."""
+
+    name: str
+    digest: str
+    uri: str | None = None
+    """The location of a container image. All platform variants of an image share the same URI."""
+
+
+class SharedFinding(Frozen):
+    """A finding, together with everyone who signed it. One signer's findings never cancel another's."""
+
+    finding: Finding
+    signed_by: tuple[str, ...]
+
+
+class CountedApproval(Frozen):
+    """An approval that counts toward a request's quorum."""
+
+    who: str
+    by_passkey: bool
+    at: datetime
+    despite: tuple[str, ...]
+    """The codes of the warnings that the approver accepted."""
+    wrote: str | None = None
+    """The approver's comment, which is untrusted text."""
+    is_renewed: bool = False
+    """Whether it repeats an approval from before a policy change, without a new review."""
+
+
+class RoleRecord(Frozen):
+    """One role that a request requires: how many approvals the role needs, and who has signed for it."""
+
+    role: str
+    needs: int
+    signed: tuple[CountedApproval, ...]
+    awaits: tuple[str, ...]
+    """The people who can approve for this role now. Signers whose keys are blocked are excluded."""
+
+
+class RequestRecord(Frozen):
+    """One request for a release, ratification, break-glass release, hold, or revocation, and its progress."""
+
+    digest: str
+    action: Action
+    ratifies: bool
+    requester: str
+    by_machine: str | None
+    """The machine signer that made the request on behalf of the requester, if there was one."""
+    reason: str | None
+    files: tuple[NamedDigest, ...]
+    waivers: tuple[str, ...]
+    lifts: tuple[str, ...]
+    lasts: Hidden[timedelta | None]
+    is_open: bool
+    asked_at: datetime
+    ended_at: datetime | None
+    """When the request ended, or None if the log does not record an ending yet."""
+    deadline: datetime
+    commits_at: datetime | None
+    """When the veto window ends, or None if the request is not in a veto window."""
+    ending: EndReason | None
+    is_interrupted: bool
+    """Whether the request was ended by a policy change."""
+    ended_by: tuple[str, ...]
+    seats: tuple[RoleRecord, ...]
+    findings: Hidden[tuple[SharedFinding, ...]]
+    """The findings from all requests for the same files, so that a new request cannot erase a warning."""
+
+    @property
+    def kind(self) -> str:
+        """The request type: ``release``, ``ratification``, ``break-glass``, ``hold``, or ``revocation``."""
+        if self.ratifies:
+            return "ratification"
+        return "revocation" if self.action is Action.REVOKE else str(self.action)
+
+    @property
+    def noun(self) -> str:
+        """The type of request as a noun for use in a sentence, such as ``break-glass release``."""
+        return "break-glass release" if self.action is Action.BREAK_GLASS else self.kind
+
+    @property
+    def awaits(self) -> tuple[str, ...]:
+        """The names of everyone who can approve the request now, in any role."""
+        return tuple(sorted({name for role in self.seats for name in role.awaits}))
+
+    @property
+    def is_in_veto_window(self) -> bool:
+        """Whether this is an open break-glass request that has its quorum but can still be vetoed.
+
+        This can be true while ``commits_at`` is None, if this version cannot read the policy settings.
+        """
+        return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
+
+    def without_passkey_signers(self, shared: SharedFinding) -> SharedFinding:
+        """Remove the people who approved by passkey from a finding's signers, unless no one else signed it.
+
+        A phone does not inspect the files. It only signs the findings that other approvers reported.
+        """
+        phones = {approval.who for role in self.seats for approval in role.signed if approval.by_passkey}
+        finders = tuple(name for name in shared.signed_by if name not in phones)
+        return SharedFinding(finding=shared.finding, signed_by=finders or shared.signed_by)
+
+    @property
+    def missing(self) -> int:
+        """The number of required approvals that are still missing."""
+        return sum(role.needs - len(role.signed) for role in self.seats)
+
+
+def record_requests(
+    ceremonies: Sequence[CeremonyState],
+    void_keys: Mapping[str, Set[str]],
+    state: LogState,
+    history: LogHistory,
+    attached: AttachmentSet,
+    *,
+    at: datetime,
+) -> Iterator[RequestRecord]:
+    """Yield a ``RequestRecord`` for each ceremony, in order.
+
+    ``void_keys`` maps the digest of an approved request to the revoked keys whose approvals no longer count.
+    """
+    decisions_by_subject: dict[object, list[Decision]] = defaultdict(list)
+    for ceremony_state in ceremonies:
+        decisions_by_subject[_subject_of(ceremony_state)] += (
+            decision.decision for decision in ceremony_state.decisions
+        )
+    findings = {subject: merge_findings(group, attached) for subject, group in decisions_by_subject.items()}
+    follows_break_glass = False
+    for ceremony_state in ceremonies:
+        request, ceremony = ceremony_state.request, ceremony_state.ceremony
+        # If the coordinator is down, a request can have ended without a log entry that says so, and the
+        # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
+        due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
+        end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
+        if end_reason is None:
+            tally, turns = tally_of(ceremony, state.blocked), invited_approvers(ceremony_state, state)
+        else:
+            tally, turns = count(ceremony, ceremony.policy, void_keys.get(request.digest, frozenset())), {}
+        yield RequestRecord(
+            digest=request.digest,
+            action=request.action,
+            ratifies=follows_break_glass and request.action is Action.RELEASE,
+            requester=request.on_behalf_of or request.signer,
+            by_machine=request.on_behalf_of and request.signer,
+            reason=attached.reason(request),
+            files=tuple(
+                NamedDigest(
+                    name=subject.name, digest=f"sha256:{subject.digest.sha256.hex()}", uri=subject.uri
+                )
+                for subject in request.artifacts
+            ),
+            waivers=tuple(sorted(request.waivers)),
+            lifts=tuple(sorted(request.lifts)),
+            lasts=ceremony.rule.lasts if ceremony.rule else None,
+            is_open=end_reason is None,
+            asked_at=ceremony_state.chain[0].entry.at,
+            ended_at=ceremony_state.ended_at,
+            deadline=min(ceremony_state.deadline, commit_cutoff(ceremony)),
+            commits_at=None if end_reason else commits_at(ceremony_state, state),
+            ending=end_reason,
+            is_interrupted=ceremony_state.is_interrupted,
+            ended_by=_find_who_ended(ceremony_state, tally, end_reason),
+            seats=_record_roles(ceremony_state, tally, turns, attached),
+            findings=findings[_subject_of(ceremony_state)],
+        )
+        if ceremony_state.is_committed and request.action.releases:
+            follows_break_glass = request.action is Action.BREAK_GLASS
+
+
+def _subject_of(ceremony: CeremonyState) -> object:
+    request = ceremony.request
+    return request.action.releases, frozenset(subject.digest for subject in request.artifacts)
+
+
+def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tuple[SharedFinding, ...]:
+    """Merge the findings of several decisions, removing duplicates and sorting the most severe first."""
+    found_by: dict[str, list[Finding]] = defaultdict(list)
+    for decision in decisions:
+        found_by[decision.signer] += attached.findings(decision)
+    signers: dict[Finding, list[str]] = defaultdict(list)
+    arrange = cache(arrange_findings)  # Most signers report identical findings.
+    for name, found in sorted(found_by.items()):
+        # The limit on findings applies per signer, so signing many decisions does not get around it.
+        for finding in arrange(tuple(found)):
+            signers[finding].append(name)
+    by_severity = sorted(signers, key=lambda finding: finding.mark.rank)
+    return tuple(SharedFinding(finding=finding, signed_by=tuple(signers[finding])) for finding in by_severity)
+
+
+def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason | None) -> tuple[str, ...]:
+    """Return the signers who rejected or canceled a request.
+
+    The end reason is only reported by the coordinator, so a person is named only if they signed a decision.
+    """
+    if end_reason is EndReason.REJECTED:
+        rejections = (
+            decision.decision for decision in ceremony.decisions if isinstance(decision.decision, Rejection)
+        )
+        return tally.vetoed_by or tuple(sorted({rejection.signer for rejection in rejections}))
+    return tally.cancelled_by if end_reason is EndReason.CANCELLED else ()
+
+
+def _record_roles(
+    ceremony: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
+) -> tuple[RoleRecord, ...]:
+    approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
+    for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
+        if isinstance(signed.decision, Approval):
+            approvals[signed.decision.signer].append((logged.entry.at, signed))
+
+    def counted_approval(name: str) -> CountedApproval:
+        """Combine all of a signer's approvals, so that a later approval cannot retract earlier warnings."""
+        decisions = [signed.decision for _, signed in approvals[name]]
+        reasons = [attached.reason(decision) for decision in decisions]
+        return CountedApproval(
+            who=name,
+            by_passkey=name in tally.by_passkey,
+            is_renewed=all(map(attached.renews, decisions)),
+            at=approvals[name][-1][0],
+            despite=tuple(
+                dict.fromkeys(code for decision in decisions for code in attached.despite(decision))
+            ),
+            wrote=next((reason for reason in reversed(reasons) if reason is not None), None),
+        )
+
+    return tuple(
+        RoleRecord(
+            role=role_tally.role,
+            needs=role_tally.threshold,
+            signed=tuple(map(counted_approval, role_tally.signers)),
+            awaits=turns.get(role_tally.role, ()),
+        )
+        for role_tally in tally.seats
+    )

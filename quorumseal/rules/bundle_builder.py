@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the documents that the coordinator publishes: release bundles and the status.
+
+Cosignatures are stored in the log as note entries, so these documents can be derived from the log alone.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import datetime
+from functools import cache, partial
+from itertools import islice
+from typing import Final, TypeAlias
+
+from quorumseal.errors import require
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.log_proofs import InclusionProof
+from quorumseal.kernel.policy import Action, LogConfig
+from quorumseal.kernel.root_chain import SignedPolicy
+from quorumseal.kernel.statements import MAX_OPEN_TIME
+from quorumseal.kernel.status_file import MAX_RECENT_CEREMONIES, RecentCeremony, Status
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.rules.cosignatures import open_cosignature
+from quorumseal.rules.log_state import LogState, find_witnessed_status, outcomes_of
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.policy_lookup import find_first_position, load_policy
+
+MAX_RECENT_BYTES: Final = 2 << 20
+"""The size limit for unwitnessed ceremonies in a status. An oversized status file could revoke nothing."""
+
+Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
+"""Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""
+
+
+def make_bundle(ceremony: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
+    """Build a committed ceremony's bundle, or raise ``release.unwitnessed`` if it lacks cosignatures."""
+    require(ceremony.is_witnessed, "release.unwitnessed", release=ceremony.release)
+    policy = ceremony.policy
+    return Bundle(
+        signed=load_policy(history, policy.digest).signed,
+        entries=tuple(stored.entry for stored in ceremony.chain),
+        proofs=_build_proofs(
+            ceremony.chain[-1], _cosignatures_of(ceremony.chain[-1], history), policy.log, history, prove
+        ),
+    )
+
+
+def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
+    """Return the ceremonies that got their last required cosignature at or after ``position``.
+
+    The result is in commit order.
+    """
+    ceremonies: list[CeremonyState] = []
+    earlier = history.find(index_keys.COSIGNATURES, newest=1, before=position)
+    before, policy_of = None, cache(partial(load_policy, history))
+    while commits := history.find(index_keys.COMMITS, newest=1, before=before):
+        commit = commits[0].entry
+        if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
+            break  # This request and all earlier requests had expired by then.
+        adopted, before = policy_of(commit.policy), commits[0].position
+        notes = _cosignatures_of(commits[0], history)
+        if len(notes) < adopted.policy.log.threshold:
+            continue
+        if notes[-1].position >= position:
+            ceremonies.append(load_ceremony(history, commit.ceremony or ""))
+        else:
+            # The witnesses of this commit also cosigned all earlier commits under the same policy. Skip to
+            # the previous policy, whose commits may have needed different witnesses.
+            before = adopted.position
+    return ceremonies[::-1]
+
+
+def changes_publication(before: LogState, after: LogState) -> bool:
+    """Return whether the published files may have to be updated after a change of state.
+
+    A decision changes nothing that is published, and neither does a release that still lacks cosignatures. A
+    revocation or hold is published immediately, without waiting for witnesses (S3).
+    """
+    old, new = before.cosignatures, after.cosignatures
+    if before.policy.digest != after.policy.digest or old.proving != new.proving:
+        return True
+    existing, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
+    ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
+    return existing != old.commits or not all(
+        ceremony and ceremony.request.action.releases for ceremony in ceremonies
+    )
+
+
+def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
+    """Return the note entries that contain cosignatures on a commit.
+
+    This reads the ceremony backward, to avoid loading the many large statements that precede the commit.
+    """
+    label, later = index_keys.ceremony(commit.entry.ceremony or ""), list[StoredEntry]()
+    (found,) = history.find(label, newest=1)
+    while found.position > commit.position:
+        later.append(found)
+        (found,) = history.find(label, newest=1, before=found.position)
+    return [stored for stored in reversed(later) if stored.entry.ceremony is None]
+
+
+def bundle_name(ceremony: CeremonyState) -> str:
+    """Return the file name under which ``quorumseal verify`` looks for a ceremony's bundle.
+
+    If the same version is approved again, the new bundle has the same name and replaces the old bundle.
+    """
+    action = ceremony.request.action
+    return f"{ceremony.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
+
+
+def make_status(
+    state: LogState, history: LogHistory, prove: Prover, *, at: datetime
+) -> tuple[SignedPolicy, Status] | None:
+    """Build a status from the newest witnessed status entry, or return None if there is no such entry.
+
+    Returns:
+        The policy of that entry, and the status, which the caller must sign with the log's current key.
+    """
+    if (logged := find_witnessed_status(state, history)) is None:
+        return None
+    notes = (
+        _entry_at(history, index_keys.COSIGNATURES, cosigned_status.note)
+        for cosigned_status in state.cosignatures.proving
+    )
+    adopted = load_policy(history, logged.entry.policy)
+    status = Status(
+        signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
+        outcomes=outcomes_of(state, history, before=logged.position),
+        entry=logged.entry,
+        proofs=_build_proofs(logged, notes, adopted.policy.log, history, prove),
+        recent=tuple(islice(_recent_ceremonies(logged, state, history, at), MAX_RECENT_CEREMONIES)),
+    )
+    return adopted.signed, status
+
+
+def _recent_ceremonies(
+    status: StoredEntry, state: LogState, history: LogHistory, at: datetime
+) -> Iterator[RecentCeremony]:
+    """Yield the revocations and active holds that were committed after a status entry (S3).
+
+    Only ceremonies under the same policy as the status entry are included, because a verifier checks them
+    against that policy.
+    """
+    remaining_bytes = MAX_RECENT_BYTES
+    for stored in history.find(index_keys.revocations(), before=state.size):
+        if stored.position > status.position and stored.entry.policy == status.entry.policy:
+            ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
+            size, until = (
+                sum(len(logged.entry.data) for logged in ceremony_state.chain),
+                ceremony_state.ceremony.until,
+            )
+            if size <= remaining_bytes and (until is None or at < until):
+                remaining_bytes -= size
+                yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
+
+
+def _build_proofs(
+    logged: StoredEntry, notes: Iterable[StoredEntry], log: LogConfig, history: LogHistory, prove: Prover
+) -> tuple[InclusionProof, ...]:
+    first = find_first_position(history, log.origin) or 0
+    index = logged.position - first
+    cosignatures = (open_cosignature(stored.entry, log) for stored in notes)
+    return tuple(
+        InclusionProof(
+            index=index,
+            inclusion=tuple(prove(first, index, cosignature.checkpoint.size)),
+            checkpoint=cosignature.note,
+        )
+        for cosignature in cosignatures
+    )
+
+
+def _entry_at(history: LogHistory, label: str, position: int) -> StoredEntry:
+    return history.find(label, newest=1, before=position + 1)[0]

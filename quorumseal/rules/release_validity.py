@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Determines from the log whether a committed release is still valid.
+
+The result corresponds to what ``quorumseal verify`` would report for all of the release's artifacts, given
+the newest status.
+"""
+
+from collections.abc import Iterable
+from datetime import datetime
+from enum import StrEnum
+
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.approval_checks import Commit
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.policy import RevokedKey
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status_file import VerifiedStatus
+from quorumseal.kernel.tally import count
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_state import LogState, revocations_of
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.outcome_lookup import is_covered_by_head, is_listed
+
+
+class Validity(StrEnum):
+    """The condition of a committed release.
+
+    If several conditions apply, the first in this list is reported. Permanent conditions come first, because
+    they determine what the user has to do.
+    """
+
+    REVOKED = "revoked"
+    UNLISTED = "unlisted"
+    """The organization started a new log that did not inherit the release."""
+    REVOKED_KEY = "revoked-key"
+    """The release's request, quorum, or cosignatures depend on a key that is revoked for this commit."""
+    UNWITNESSED = "unwitnessed"
+    """The release did not get enough cosignatures and no longer can, so it will never have a bundle."""
+    LAPSED = "lapsed"
+    """The break-glass release has expired, or its approvals are not sufficient under the current policy."""
+    HELD = "held"
+    AWAITS_WITNESS = "awaits-witness"
+    PROVISIONAL = "provisional"
+    """The release is a break-glass release that is valid for now."""
+    GOOD = "good"
+
+
+class ValidityResult(Frozen):
+    """The condition of a committed release, and the revocations and revoked keys that affect it."""
+
+    condition: Validity
+    until: datetime | None
+    """When the hold ends if the release is on hold. Otherwise, when a break-glass release expires."""
+    revocations: tuple[Outcome, ...]
+    """The revocations and active holds that apply to the release."""
+    void_keys: frozenset[str]
+    """The IDs of the revoked keys whose signatures do not count for the release."""
+
+
+def validity_of(
+    ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
+) -> ValidityResult:
+    """Return the validity of a committed regular or break-glass release, following rules V3 to V7."""
+    ceremony, policy, listed = (
+        ceremony_state.ceremony,
+        state.policy,
+        is_listed(ceremony_state, state.inherited),
+    )
+    applying = applicable_revocations(
+        ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
+    )
+    ends = [outcome.revocation.until for outcome in applying if outcome.revocation]
+    void = find_void_keys(ceremony_state, policy.revoked_keys, state, history)
+    is_awaited = any(
+        commit.request == ceremony_state.request.digest and at < commit.until
+        for commit in state.cosignatures.commits
+    )
+    applies = {
+        Validity.REVOKED: None in ends,
+        Validity.UNLISTED: not listed,
+        Validity.REVOKED_KEY: needs_any_of(ceremony_state, void),
+        Validity.UNWITNESSED: not (ceremony_state.is_witnessed or is_awaited),
+        Validity.LAPSED: ceremony.until is not None
+        and not (at < ceremony.until and count(ceremony, policy).is_approved),
+        Validity.HELD: bool(ends),
+        Validity.AWAITS_WITNESS: not ceremony_state.is_witnessed,
+        Validity.PROVISIONAL: ceremony.until is not None,
+        Validity.GOOD: True,
+    }
+    condition = next(validity for validity in Validity if applies[validity])
+    until = max(filter(None, ends)) if condition is Validity.HELD else ceremony.until
+    return ValidityResult(condition=condition, until=until, revocations=applying, void_keys=void)
+
+
+def find_void_keys(
+    ceremony: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
+) -> frozenset[str]:
+    """Return the IDs of the keys in ``revoked`` whose signatures do not count for a commit (V4)."""
+    if not is_listed(ceremony, state.inherited):
+        return frozenset()
+    return frozenset(
+        key.id
+        for key in revoked
+        if not is_covered_by_head(ceremony, key.good_until, state.inherited, history)
+    )
+
+
+def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
+    """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
+    ceremony, log = ceremony_state.ceremony, ceremony_state.policy.log
+    witnesses = sum(
+        witness.name in ceremony_state.witnessed and witness.key.id not in keys for witness in log.witnesses
+    )
+    return bool(keys) and (
+        not count(ceremony, ceremony.policy, keys).is_approved
+        or (ceremony_state.is_witnessed and witnesses < log.threshold)
+    )
+
+
+def applicable_revocations(
+    request: Request, revocations: Iterable[Outcome], *, at: datetime
+) -> tuple[Outcome, ...]:
+    """Return the revocations and active holds that apply to a request (V6).
+
+    A revocation applies if it names the request's version or any of its artifacts' hashes, unless the request
+    lifts that revocation.
+    """
+    hashes = {subject.digest.sha256 for subject in request.artifacts}
+    return tuple(
+        outcome
+        for outcome in revocations
+        if outcome.commit not in request.lifts
+        and (revocation := outcome.revocation) is not None
+        and revocation.is_active_at(at)
+        and revocation.product == request.product
+        and (revocation.version == request.version or revocation.artifacts & hashes)
+    )
+
+
+def verify_whole_release(
+    bundle: bytes,
+    trust: TrustFile,
+    *,
+    status: VerifiedStatus | None,
+    at: datetime,
+    allow_break_glass: bool = False,
+) -> Commit:
+    """Verify a bundle without the release's files, and return its commit.
+
+    This is for callers that vouch for all artifacts of a release without having them. If a status is given,
+    the hash of every artifact in the request is checked against its revocations (V6).
+    """
+    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
+    commit = verify(bundle, trust, inputs, status=status, at=at).commit
+    if status is not None:
+        request = commit.ceremony.request
+        check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, status, at)
+    return commit

@@ -1,0 +1,364 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Agents refuse to approve requests that a malicious coordinator forges with the key for CI jobs."""
+
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.addon_registry import INSPECTORS
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.policy_settings import SourceRepository
+from quorumseal.rules.statement_notes import TOKEN_FILE, Evidence, RequestNotes
+from quorumseal.terminal.screen import Screen
+from quorumseal_addons.ci.oidc_token import JobRequestParams
+from signer_agent.service.auto_approval import AutoApprover
+from signer_agent.signing.statements import attach
+from tests.harness.agents import open_agent_factory
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
+from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES, SETTINGS
+from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
+from tests.harness.web import page, serving
+from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
+from tests.inspect.test_provenance import GITHUB as ATTESTATION
+from tests.inspect.test_provenance import SOURCE as ATTESTED_SOURCE
+
+REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
+ASK = JobRequestParams(
+    product="widget",
+    version="1.0",
+    artifacts=(subject(ARTIFACT, GOOD),),
+    evidence={"a.xml": digest_of(REPORT)},
+)
+ATTESTED_COMMIT = "95baf27389e83e6a5c48f42e190d48d7abcea19e"
+DESPITE_ALL = "--yes --reason Hurry. --accept-warnings job-unproved,evidence-missing"
+
+
+class Acme:
+    """An organization in which bob pushes tags, and the machine signer rita approves what it has built."""
+
+    def __init__(self, people: CliOrg, issuer: FakeOidcIssuer) -> None:
+        self.people, self.issuer = people, issuer
+        people.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
+
+    def token(self, ask: JobRequestParams = ASK, **claims: Any) -> bytes:
+        return self.issuer.mint(ask.audience, ask.version, self.people.org.now, **claims)
+
+    def attach(self, content: bytes) -> str:
+        attached = attach(content)
+        self.people.link.attachments[attached.digest] = attached
+        return attached.digest
+
+    def ask(
+        self, files: Mapping[str, bytes | None] = {}, notes: Mapping[str, Any] = {}, **changes: Any
+    ) -> Request:
+        """Log a request that differs from the honest request by the given changes."""
+        named = {"a.xml": REPORT, TOKEN_FILE: self.token(), **files}
+        evidence = [Evidence(name=name, attachment=self.attach(data)) for name, data in named.items() if data]
+        evidence += notes.get("evidence", ())
+        said = RequestNotes(deadline=self.people.org.now + DAY, **{**notes, "evidence": tuple(evidence)})
+        return self.people.force("ci", **{"on_behalf_of": "bob", "notes": said.to_json(), **changes})
+
+    def machine_approves(self) -> bool:
+        home = self.people.laptops.home("rita")
+        home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
+        (home.directory / "widget@1.0").mkdir()
+        (home.directory / "widget@1.0" / ARTIFACT).write_bytes(
+            (self.people.directory / ARTIFACT).read_bytes()
+        )
+        AutoApprover(Screen(StringIO())).approve_matching(self.people.laptops.synced("rita"))
+        return "rita" in self.people.signers()
+
+    def check_nobody_approves(self, why: str, *, exit_code: int = 3) -> None:
+        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", exit_code=exit_code)
+        assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
+        assert not self.machine_approves()
+
+
+@pytest.fixture
+def acme(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Iterator[Acme]:
+    machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
+    rules = (
+        rule("release", (*QUORUM, need("builders")), REQUESTER_ROLES),
+        rule("break-glass", QUORUM, REQUESTER_ROLES),
+    )
+    with issuing() as issuer:
+        settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
+        with open_agent_factory(
+            tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
+        ) as laptops:
+            yield Acme(CliOrg(laptops, tmp_path / "work", monkeypatch, capsys), issuer)
+
+
+@pytest.mark.slow
+def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    acme.ask()
+    with monkeypatch.context() as patch:
+        patch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+        shown = acme.people.run("alice", "review widget@1.0").text
+    assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
+    assert "✓ github.com confirms: bob pushed v1.0, and the job requested these files" in shown
+    assert f"commit {COMMIT}" in shown
+    for name in ("alice", "carol"):
+        acme.people.run(name, "approve widget@1.0 --yes")
+    assert acme.machine_approves()
+    assert acme.people.ceremony_states()[-1].is_committed
+    acme.issuer.keys = {}
+    assert "token's key" not in acme.people.run("alice", "review widget@1.0").text
+
+
+@pytest.mark.parametrize("who", ["bob", "ci"])
+def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: str) -> None:
+    acme.ask()
+    assert acme.people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
+
+
+@pytest.mark.parametrize(
+    ("changes", "why"),
+    [
+        ({"files": {"a.xml": b"forged"}}, "issued for other files"),
+        ({"files": {"a.xml": None}}, "issued for other files"),
+        ({"files": {"b.xml": REPORT}}, "issued for other files"),
+        ({"notes": {"download": "https://evil.example/"}}, "issued for other files"),
+        ({"on_behalf_of": "dan"}, "The token belongs to bob, but the request names dan"),
+        ({"files": {TOKEN_FILE: None}}, "token is missing"),
+        ({"files": {TOKEN_FILE: b"trust me"}}, "not a valid job token"),
+        ({"notes": {"evidence": [Evidence(name="b.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
+        ({"notes": {"evidence": [Evidence(name="a.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
+        ({"action": "break-glass"}, "more than a CI job is allowed"),
+    ],
+)
+def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: Any, why: str) -> None:
+    acme.ask(**changes)
+    acme.check_nobody_approves(why)
+
+
+def test_nobody_approves_other_files_than_the_job_asked_for(acme: Acme) -> None:
+    acme.people.build(b"worm")
+    acme.ask(artifacts=(subject(ARTIFACT, b"worm"),))
+    acme.check_nobody_approves("issued for other files")
+
+
+def test_the_coordinator_adds_no_words_of_its_own(acme: Acme) -> None:
+    acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
+    acme.check_nobody_approves("more than a CI job is allowed")
+
+
+def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
+    acme.ask({TOKEN_FILE: acme.token(replace(ASK, version="0.9"))})
+    acme.check_nobody_approves("not for the tag v1.0")
+
+
+def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme) -> None:
+    token, then = acme.token(), acme.people.org.now
+    acme.people.org.now += HOUR
+    acme.ask({TOKEN_FILE: token}, signed_at=then)
+    acme.check_nobody_approves("not valid at the time")
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+@pytest.mark.parametrize("is_token_valid", [False, True])
+def test_files_are_downloaded_only_after_the_token_is_verified(
+    acme: Acme, is_token_valid: bool, has_ended: bool
+) -> None:
+    downloads = list[str]()
+
+    def serve_artifact(head: str) -> list[bytes]:
+        downloads.append(head)
+        return page(GOOD)
+
+    (acme.people.directory / ARTIFACT).unlink()
+    with serving(serve_artifact) as server:
+        address, home = f"http://{server}/", acme.people.laptops.home("alice")
+        home.write_settings(replace(home.read_settings(), fetch=(address,)))
+        token = acme.token(replace(ASK, download=address) if is_token_valid else ASK)
+        request = acme.ask({TOKEN_FILE: token}, notes={"download": address})
+        if has_ended:
+            acme.people.org.reject(acme.people.org.reject(request, "carol"), "dan")
+        shown = acme.people.run("alice", "review widget@1.0").text
+    assert bool(downloads) == is_token_valid
+    assert ("were not downloaded or examined" in shown) != is_token_valid
+
+
+def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object, **__: object) -> None:
+        pytest.fail("The request was examined although its token is invalid.")
+
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    for function in (
+        "images.describe_requested_images",
+        "inspection.build_inspection_input",
+        "diff.build_inspection_input",
+    ):
+        monkeypatch.setattr(f"signer_agent.review.{function}", fail)
+    image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
+    acme.ask(artifacts=(*ASK.artifacts, image))
+    acme.check_nobody_approves("issued for other files")
+    assert acme.people.refused("alice", "review widget@1.0 --diff", exit_code=3).code == "job.token"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("repository", "commit", "mark"),
+    [
+        (ATTESTED_SOURCE.partition("@")[0], ATTESTED_COMMIT, "proved"),
+        (ATTESTED_SOURCE.partition("@")[0], COMMIT, "alarm"),
+        ("github.com/acme/widget", ATTESTED_COMMIT, "alarm"),
+    ],
+    ids=["same source", "another commit", "another repository"],
+)
+def test_provenance_must_name_the_repository_and_commit_of_the_token(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, mark: str
+) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    job = replace(acme.issuer.job("widget", "ci"), repository=repository)
+    sources = (SourceRepository(product="widget", repository=ATTESTED_SOURCE),)
+    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=(job,), sources=sources).to_json())
+    artifact = Subject(name="attested", digest=Sha256(sha256=bytes.fromhex(ATTESTED_DIGEST[-64:])))
+    ask = replace(ASK, artifacts=(artifact,), evidence={"build.json": digest_of(ATTESTATION)})
+    workflow = f"{repository.partition('/')[2]}/{job.workflow}@refs/tags/v1.0"
+    token = acme.token(ask, sha=commit, workflow_ref=workflow)
+    acme.ask({"a.xml": None, "build.json": ATTESTATION, TOKEN_FILE: token}, artifacts=(artifact,))
+
+    findings = acme.people.run("alice", "review widget@1.0 --json").json["findings"]
+    assert [finding["mark"] for finding in findings if finding["code"] == "job"] == ["proved"]
+    assert [finding["mark"] for finding in findings if "provenance" in finding["code"]] == [mark]
+
+
+def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:
+    acme.ask()
+    acme.people.link.attachments.clear()
+    acme.check_nobody_approves("token is missing")
+    shown = acme.people.run("alice", "review widget@1.0").text
+    assert shown.endswith("quorumseal reject widget@1.0 --reason TEXT")
+    acme.people.run("alice", "reject widget@1.0 --reason Forged. --yes")
+    assert acme.people.signers() == ["alice"]
+
+
+def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(acme: Acme) -> None:
+    acme.ask()
+    acme.issuer.keys = {"second": rsa_key("thief")}
+    acme.check_nobody_approves("or no longer")
+
+
+def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch: pytest.MonkeyPatch) -> None:
+    acme.ask()
+    monkeypatch.setattr(acme.issuer, "address", "http://127.0.0.1:1")
+    acme.check_nobody_approves("cannot be fetched", exit_code=7)
+
+
+@pytest.mark.parametrize("parts", [{}, {"job checker": "quorumseal_addons.gone.job_request_checks"}])
+def test_nobody_approves_without_the_add_on(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, parts: dict[str, str]
+) -> None:
+    monkeypatch.setattr("quorumseal.addon_api.hooks.HOOK_MODULES", parts)
+    acme.ask()
+    acme.check_nobody_approves("cannot verify a CI job's token")
+
+
+def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
+    settings = acme.people.org.settings
+    acme.people.org.change(notes=replace(settings, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
+    acme.ask()
+    acme.check_nobody_approves("does not allow any job to request widget")
+
+
+def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
+    jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
+    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
+    acme.ask()
+    acme.check_nobody_approves("more than a CI job is allowed")
+
+
+def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
+    acme.people.force("bob")
+    acme.people.run("alice", "approve widget@1.0 --yes")
+    assert acme.issuer.calls == 0
+
+
+def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme: Acme) -> None:
+    acme.people.build(b"worm")
+    acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
+    for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
+        assert "No files were specified" in acme.people.refused("bob", f"{line} --yes", exit_code=2).text
+
+
+def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_it(acme: Acme) -> None:
+    other = acme.people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
+    forged = acme.ask(notes={"supersedes": other.digest})
+    line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
+    assert acme.people.refused("alice", line, exit_code=3).code == "job.token"
+
+
+def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: Acme) -> None:
+    token = acme.token()
+    first = acme.ask({TOKEN_FILE: token})
+    acme.people.org.reject(acme.people.org.reject(first, "carol"), "dan")
+    acme.ask({TOKEN_FILE: token})
+    assert (
+        "carol and dan rejected an earlier request for this version"
+        in acme.people.refused("alice", "approve widget@1.0 --yes").text
+    )
+    assert not acme.machine_approves()
+
+
+def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check_off(acme: Acme) -> None:
+    settings: Any = replace(acme.issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
+    settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "forge": "forgejo"})
+    acme.people.org.change_by_newer_version(notes=settings)
+    acme.ask(files={TOKEN_FILE: None, "a.xml": None})
+    assert not acme.machine_approves()
+    assert acme.people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"
+
+
+@pytest.fixture
+def interrupted(acme: Acme) -> Request:
+    """A job made a request two hours ago and alice approved, so the token has long expired."""
+    request = acme.ask()
+    acme.people.run("alice", "approve widget@1.0 --yes")
+    acme.people.org.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
+    return request
+
+
+def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
+    acme: Acme, interrupted: Request
+) -> None:
+    acme.people.org.change()
+    acme.people.org.resume(interrupted)
+    acme.people.run("alice", "approve --reapprove --yes")
+    acme.people.run("carol", "approve widget@1.0 --yes")
+    assert acme.machine_approves()
+    assert acme.people.ceremony_states()[-1].is_committed
+
+
+@pytest.mark.parametrize("setting", ["jobs", "accounts"])
+def test_a_renewal_checks_the_token_against_the_new_policy(
+    acme: Acme, interrupted: Request, setting: str
+) -> None:
+    settings: Any = acme.people.org.settings.to_json()
+    settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
+    acme.people.org.change(notes=settings)
+    acme.people.org.resume(interrupted)
+    answer = acme.people.refused("alice", "approve --reapprove --yes --json")
+    assert answer.json["left_out"] == {"widget@1.0": "job.token"}
+
+
+def test_an_old_token_does_not_reopen_a_canceled_request(acme: Acme, interrupted: Request) -> None:
+    org = acme.people.org
+    org.change()
+    org.reject(org.resume(interrupted), "bob")
+    org.resume(interrupted)
+    acme.check_nobody_approves("not valid at the time")

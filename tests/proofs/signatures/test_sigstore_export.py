@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for the content of a Sigstore bundle. ``tests/test_cosign.py`` checks such bundles with cosign."""
+
+import json
+
+import pytest
+
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
+from tests.harness.keys import secret
+
+
+@pytest.mark.parametrize("label", ["alice", "alice/p256"])
+def test_a_bundle_has_one_signature_under_its_fingerprint_and_nothing_of_rekor(label: str) -> None:
+    key, alone = secret(label).public, sign_payload(b"{}", secret(label))
+    bundle = sigstore_bundle(join_envelopes([alone, sign_payload(b"{}", secret("bob"))]), key)
+    signature = {**alone.signatures[0].to_json(), "keyid": key.fingerprint}
+    assert json.loads(bundle) == {
+        "mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json",
+        "verificationMaterial": {"publicKey": {"hint": key.fingerprint}},
+        "dsseEnvelope": {**alone.to_json(), "signatures": [signature]},
+    }

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_file
+from quorumseal.record.finding_types import Finding, Findings, arrange_findings, read_findings, write_findings
+from quorumseal.record.severity import Severity
+from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.kernel.results import MALFORMED, answer
+
+
+def many(count: int, severity: Severity) -> list[Finding]:
+    return [Finding(code=f"{severity}-{number}", mark=severity, says="x") for number in range(count)]
+
+
+def test_findings_are_written_once_each_and_the_worst_first() -> None:
+    assert read_findings(write_findings([BUILT, SCRIPT, BUILT])) == (SCRIPT, BUILT)
+
+
+def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
+    [cut] = read_findings(
+        write_findings([replace(SCRIPT, says="x" * 201, quotes=("a\udc80", "b", "c", "d"))])
+    )
+    assert (cut.says, cut.quotes) == ("x" * 199 + "…", ("a?", "b", "c"))
+
+
+@pytest.mark.parametrize(
+    ("mark", "expected"),
+    [
+        (Severity.WARNING, Severity.WARNING),
+        (Severity.UNKNOWN, Severity.UNKNOWN),
+        (Severity.PROVED, Severity.FACT),
+    ],
+)
+def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity, expected: Severity) -> None:
+    assert len(arrange_findings(many(40, mark))) == 40
+    *kept, last = arrange_findings([*many(41, mark), SCRIPT])
+    assert (kept[0], len(kept), last.mark, last.says) == (
+        SCRIPT,
+        39,
+        expected,
+        "3 more findings were omitted",
+    )
+
+
+def test_the_largest_findings_can_be_read() -> None:
+    text = "\x01" * 200
+    largest = [replace(finding, says=text, quotes=(text,) * 3) for finding in many(40, Severity.CRITICAL)]
+    assert len(read_findings(write_findings(largest))) == 40
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"",
+        write_file(Findings(findings=tuple(many(41, Severity.FACT)))),
+        write_file(Findings(findings=(replace(SCRIPT, says="x" * 201),))),
+        write_file(Findings(findings=(replace(SCRIPT, quotes=("x",) * 4),))),
+        write_file(Findings(findings=(replace(SCRIPT, mark=Severity.WAITING),))),
+        write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
+    ],
+)
+def test_findings_that_no_agent_writes_are_refused(content: bytes) -> None:
+    assert answer(read_findings, content) == MALFORMED
+
+
+@pytest.mark.parametrize(("size", "expected"), [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
+def test_only_256_kibibytes_are_read_as_far_as_their_type(size: int, expected: str) -> None:
+    assert answer(read_findings, b"{}".ljust(size)) == expected

@@ -1,0 +1,329 @@
+# SPDX-License-Identifier: Apache-2.0
+import json
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import plain, replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.record.attachments import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
+from quorumseal.record.finding_types import Finding
+from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
+from quorumseal.record.request_summary import SharedFinding
+from quorumseal.record.severity import Severity
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.statement_notes import DecisionNotes, Evidence, Extension, Reminder, Report
+from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
+from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
+
+PEOPLE = "alice bob carol dan rita"
+
+
+def steps(record: ReleaseRecord) -> str:
+    return "; ".join(f"{step.do} {' '.join(step.who)}" for step in record.next)
+
+
+def steal_from_dan(org: OrgWithFindings) -> None:
+    org.release(by="alice dan")
+    others = tuple(signer for signer in POLICY.signers if signer.name != "dan")
+    org.change(signers=others, revoked_keys=revoked_keys("dan"))
+
+
+def forget(org: OrgWithFindings) -> None:
+    """Start a new log that inherits nothing."""
+    org.change()
+    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+
+
+def then(*acts: Callable[[OrgWithFindings], object]) -> Callable[[OrgWithFindings], object]:
+    return lambda org: [act(org) for act in acts]
+
+
+def released(action: str = "release", **changes: Any) -> Callable[[OrgWithFindings], object]:
+    return lambda org: org.release("1.0", action, **changes)
+
+
+def asked(action: str = "release") -> Callable[[OrgWithFindings], object]:
+    return lambda org: org.submit_request("rita", action)
+
+
+def later(days: int) -> Callable[[OrgWithFindings], object]:
+    return lambda org: org.wait(days * DAY)
+
+
+REPORT, RATIFY = "report alice carol rita", f"ratify {PEOPLE}"
+STORIES = [
+    ("asked", asked(), "waiting", "decide alice bob carol dan"),
+    ("half approved", lambda o: o.approve(o.submit_request(), "alice"), "waiting", "decide carol dan"),
+    (
+        "blocked people are not awaited",
+        then(asked(), lambda o: o.block("dan", "alice bob")),
+        "waiting",
+        "decide alice bob carol",
+    ),
+    ("no witness yet", released(witness=""), "approved", "witness alice bob carol"),
+    (
+        "a blocked witness",
+        then(released(witness=""), lambda o: o.block("bob", "alice carol")),
+        "approved",
+        "witness alice carol",
+    ),
+    ("witnessed", released(), "published", ""),
+    (
+        "another waits for a witness",
+        then(released(), lambda o: o.release("2.0", witness="")),
+        "published",
+        "",
+    ),
+    ("never witnessed", then(released(witness=""), later(8)), "expired", f"ask-again {PEOPLE}"),
+    (
+        "and asked again",
+        then(released(witness=""), later(8), asked()),
+        "waiting",
+        "decide alice bob carol dan",
+    ),
+    ("vetoed", lambda o: o.reject(o.submit_request(), "carol"), "rejected", ""),
+    ("cancelled", lambda o: o.reject(o.submit_request(), "rita"), "cancelled", ""),
+    ("too late", then(asked(), later(4)), "expired", ""),
+    (
+        "cut short by a policy",
+        then(asked(), lambda o: o.change(signers=POLICY.signers[:-1])),
+        "cancelled",
+        "resume rita",
+    ),
+    ("veto window", lambda o: o.approve(o.submit_request("rita", "break-glass")), "waiting", "veto bob dan"),
+    ("break-glass", released("break-glass"), "published", f"{REPORT}; {RATIFY}"),
+    (
+        "being ratified",
+        then(released("break-glass"), asked()),
+        "published",
+        f"{REPORT}; decide alice bob carol dan",
+    ),
+    ("lapsed", then(released("break-glass"), later(3)), "lapsed", f"{REPORT}; {RATIFY}"),
+    ("ratified", then(released("break-glass"), released(), later(3)), "published", REPORT),
+    ("held", then(released(), released("hold")), "held", ""),
+    ("no longer held", then(released(), released("hold"), later(3)), "published", ""),
+    ("revoked before any witness saw that", then(released(), released("revoke", witness="")), "revoked", ""),
+    ("revoked before any witness saw it", then(released(witness=""), released("revoke")), "revoked", ""),
+    ("a stolen key", steal_from_dan, "revoked", "ask-again alice bob carol rita"),
+    ("no request hides that", then(steal_from_dan, asked()), "revoked", "decide alice bob carol"),
+    ("approved again", then(steal_from_dan, released()), "published", ""),
+    ("dropped by a new log", then(released(), forget), "revoked", f"ask-again {PEOPLE}"),
+    ("a lost release is revoked", then(forget, released("revoke", artifacts=())), "revoked", ""),
+    ("a lost release is held", then(forget, released("hold", artifacts=())), "held", ""),
+    ("and was held", then(forget, released("hold", artifacts=()), later(3)), "expired", ""),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("title", "story", "state", "next_steps"), STORIES, ids=[row[0] for row in STORIES])
+def test_a_record_says_how_a_release_stands_and_who_can_do_what(
+    title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
+) -> None:
+    story(org := OrgWithFindings())
+    record = org.record()
+    assert (record.verdict.state, steps(record)) == (state, next_steps), title
+    assert json.dumps(plain(record))
+
+
+def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothing() -> None:
+    org = OrgWithFindings()
+    org.submit_request()
+    org.approve(org.submit_request("rita", "break-glass", "2.0"))
+    org.now += HOUR
+    assert org.record("2.0").verdict.state == "waiting"
+    org.now += 3 * DAY
+    assert (org.record().verdict.state, org.record().awaits("alice")) == ("expired", False)
+
+
+def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
+    org = OrgWithFindings()
+    org.reject(org.reject(org.submit_request(), "alice"), "carol")
+    org.reject(org.reject(org.submit_request(), "alice"), "bob")
+    org.reject(org.submit_request(), "rita")
+    org.force("abort", {"ending": "rejected"}, org.submit_request())
+    assert [request.ended_by for request in org.record().requests] == [
+        ("carol",),
+        ("alice", "bob"),
+        ("rita",),
+        (),
+    ]
+
+
+def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
+    org = OrgWithFindings()
+    evidence = Evidence(name="tests.xml", attachment=org.attach("<tests/>"))
+    request = org.submit_request(
+        "ci", on_behalf_of="rita", notes=org.request_notes("Faster", evidence=(evidence,))
+    )
+    org.approve(request, "alice", notes=org.decision_notes(SCRIPT, why="Our helper"))
+    record = org.record()
+    main = record.request(request.digest)
+    assert (main.requester, main.by_machine, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
+    [alice], awaited = main.seats[0].signed, main.seats[1].awaits
+    assert (alice.who, alice.despite, alice.wrote, awaited) == (
+        "alice",
+        ("script",),
+        "Our helper",
+        ("carol", "dan"),
+    )
+    assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
+    assert (record.verdict.alarms, record.verdict.until) == (1, START + 3 * DAY)
+    assert record.awaits("dan")
+    assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)])
+
+
+def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
+    org = OrgWithFindings()
+    urgent = org.release(action="break-glass")
+    ratification = org.submit_request()
+    org.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
+    org.declare(Reminder, "rita", request=ratification.digest)
+    org.reject(ratification, "bob")
+    org.now += MINUTE
+    org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate"))
+    org.now += MINUTE
+    org.reject(ratification, "rita")
+    org.release(action="revoke")
+    record = org.record()
+    assert [" ".join(filter(None, (event.who, event.what, event.wrote))) for event in record.timeline] == [
+        "rita asked for the break-glass",
+        "alice approved the break-glass",
+        "carol approved the break-glass",
+        "the break-glass has its quorum",
+        "the break-glass is witnessed",
+        "rita asked for the ratification",
+        "bob rejected the ratification",
+        "rita extended the deadline",
+        "rita sent a reminder",
+        "alice reported on the break-glass A certificate",
+        "rita cancelled the ratification",
+        "the ratification is cancelled",
+        "rita asked for the revocation",
+        "alice approved the revocation",
+        "carol approved the revocation",
+        "the revocation has its quorum",
+    ]
+    assert steps(record) == ""
+
+
+def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None:
+    org = OrgWithFindings()
+    request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(BUILT))
+    org.approve(request, "carol", notes=org.decision_notes(BUILT, SCRIPT))
+    assert [
+        (shared.finding.code, shared.finding.mark, shared.signed_by) for shared in org.record().findings
+    ] == [
+        ("script", Severity.CRITICAL, ("carol",)),
+        ("built", Severity.CLAIM, ("alice", "carol")),
+    ]
+
+
+def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() -> None:
+    org = OrgWithFindings()
+    org.submit(rejection("carol", first := org.submit_request(), org.now, ""))
+    org.reject(org.approve(first, "alice", notes=org.decision_notes(SCRIPT)), "rita")
+    again = org.submit_request()
+    assert org.record().verdict.alarms == 1
+    org.reject(again, "rita")
+    org.submit_request(artifacts=(subject(content=b"mended"),))
+    assert org.record().findings == ()
+
+
+def test_a_calmer_second_approval_takes_no_warning_back() -> None:
+    org = OrgWithFindings()
+    request = org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT))
+    org.force(
+        "statement", approval("alice", request, org.now, ROLES, notes=org.decision_notes()).to_json(), request
+    )
+    assert org.record().requests[0].seats[0].signed[0].despite == ("script",)
+
+
+def test_one_member_cannot_add_findings_without_end() -> None:
+    org = OrgWithFindings()
+    for attempt in range(3):
+        flood = (
+            Finding(code=f"c{attempt}-{number}", mark=Severity.CRITICAL, says="x") for number in range(40)
+        )
+        org.reject(org.approve(org.submit_request(), "alice", notes=org.decision_notes(*flood)), "rita")
+    assert len(org.record().findings) == 40
+
+
+@pytest.mark.parametrize("fate", ["unnamed", "withheld", "changed", "unreadable"])
+def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
+    org = OrgWithFindings()
+    digest = org.attach("{}") if fate == "unreadable" else org.decision_notes(SCRIPT)["findings"]
+    org.approve(
+        org.submit_request(),
+        "alice",
+        notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json(),
+    )
+    if fate == "withheld":
+        del org.attachments[digest]
+    if fate == "changed":
+        org.attachments[digest] = org.attachments[org.decision_notes()["findings"]]
+    record = org.record()
+    assert [shared.finding for shared in record.findings] == [MISSING_FINDINGS]
+    assert record.requests[0].seats[0].signed[0].despite == ("findings-missing",)
+
+
+def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
+    org = OrgWithFindings()
+    org.submit_request(notes=(notes := org.request_notes("é" * 100_000)))
+    assert org.record().requests[0].reason == "é" * 3999 + "…"
+    org.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
+    assert org.record().requests[0].reason == MISSING_TEXT
+
+
+@pytest.mark.parametrize("action", ["hold", "revoke"])
+def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
+    org = OrgWithFindings()
+    org.release()
+    assert not org.record().is_stopped
+    org.release(action=action)
+    assert org.record().is_stopped
+
+
+def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
+    org = OrgWithFindings()
+    org.approve(org.approve(org.submit_request(), "bob/phone"), "carol")
+    (request,) = org.record().requests
+    for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
+        assert (
+            request.without_passkey_signers(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by
+            == finders
+        )
+
+
+def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:
+    org = OrgWithFindings()
+    org.change_by_newer_version()
+    request = org.force_request("rita", "break-glass", notes={"future_field": 1})
+    for name in ("alice", "carol"):
+        signed = approval(name, request, org.now, ROLES, notes={"future_field": 1})
+        org.force("statement", signed.to_json(), request)
+    record = org.record()
+    assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
+    assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
+    assert [(step.do, step.who) for step in record.next] == [(PendingAction.VETO, ("bob", "dan"))]
+
+
+def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
+    org = OrgWithFindings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    request = org.approve(org.submit_request(), "alice", notes={})
+    original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
+    org.submit_request("ci", on_behalf_of="bob")
+    org.change()
+    assert [(step.do, step.who) for step in org.record().next] == [
+        (PendingAction.RESUME, ("rita",)),
+        (PendingAction.RERUN_JOB, ("bob",)),
+    ]
+    resumed = org.resume(request)
+    assert (org.record().next[-1].do, org.record().next[-1].who) == (PendingAction.RENEW, ("alice",))
+    org.approve(resumed, "alice", "engineering", notes={"renews": original})
+    record = org.record()
+    assert record.request(resumed.digest).seats[0].signed[0].is_renewed
+    assert record.timeline[-1].what == "renewed their approval without a new review"

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests for deadline extensions, reminders, and break-glass reports."""
+
+import pytest
+
+from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.rules.statement_notes import Extension, Reminder, Report
+from tests.harness.documents import DAY, HOUR, MINUTE
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.kernel.results import FOREIGN, OK, TICK
+from tests.rules.submission_helpers import declares
+
+
+@pytest.mark.parametrize(
+    ("by", "days", "expected"),
+    [
+        ("rita", [4, 7], OK),
+        ("ci", [4], OK),
+        ("alice", [4], "extension.not_allowed"),
+        ("rita", [3], "extension.deadline"),
+        ("rita", [8], "extension.deadline"),
+        ("rita", [4, 5, 6], "extension.too_many"),
+    ],
+)
+def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[int], expected: str) -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request("ci", on_behalf_of="rita")
+    answers = [
+        declares(org, Extension, by, request=asked.digest, deadline=org.now + day * DAY) for day in days
+    ]
+    assert answers == [OK] * (len(days) - 1) + [expected]
+
+
+def test_an_extension_moves_the_end_and_revives_nothing() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    org.declare(Extension, "rita", request=asked.digest, deadline=org.now + 4 * DAY)
+    org.wait(4 * DAY - TICK)
+    assert org.ceremony_state_of(asked).ending is None
+    org.now += TICK
+    assert (
+        declares(org, Extension, "rita", request=asked.digest, deadline=asked.expires) == "ceremony.expired"
+    )
+    org.wait(TICK)
+    assert org.ceremony_state_of(asked).ending is EndReason.EXPIRED
+
+
+def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
+    org = InMemoryOrg()
+    asked = org.submit_request()
+    for _ in range(10):
+        assert declares(org, Reminder, "bob", request=asked.digest) == OK
+        org.wait(HOUR - TICK)
+        assert declares(org, Reminder, "rita", request=asked.digest) == "reminder.too_soon"
+        org.wait(TICK)
+    answers = [declares(org, Reminder, by, request=asked.digest) for by in ("bob", "bob/phone", "rita")]
+    assert answers == ["reminder.too_many", "statement.passkey", OK]
+    assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.committed"
+
+
+def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy() -> None:
+    org = InMemoryOrg()
+    plain, urgent = org.release(), org.release("2.0", "break-glass")
+    org.change()
+    answers = []
+    for by, about in ("alice", plain), ("ci", urgent), *[("alice", urgent)] * 4, ("bob", urgent):
+        org.wait(MINUTE)
+        answers.append(declares(org, Report, by, request=about.digest, text=FOREIGN))
+    assert answers == ["report.needless", "report.not_allowed", OK, OK, OK, "report.too_many", OK]
+    assert [report.signer for report in org.ceremony_state_of(urgent).declarations(Report)] == [
+        "alice"
+    ] * 3 + ["bob"]

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that the validity of a release, as derived from the log, agrees with the verifier."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status_file import open_status
+from quorumseal.rules.release_validity import Validity, validity_of, verify_whole_release
+from tests.harness.documents import DAY, revoked_keys, signer, subject
+from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
+from tests.kernel.results import OK, answer
+from tests.rules.submission_helpers import asks, verdict
+
+CODES = {
+    Validity.GOOD: {OK},
+    Validity.REVOKED: {"release.revoked"},
+    Validity.HELD: {"release.held"},
+    Validity.LAPSED: {"release.lapsed"},
+    Validity.PROVISIONAL: {"release.provisional"},
+    Validity.UNLISTED: {"release.unlisted"},
+    Validity.REVOKED_KEY: {"release.revoked_key", "log.witnesses"},
+}
+NEW_LOG = "log.acme.example/2"
+
+
+def condition(org: InMemoryOrg, asked: Request) -> Validity:
+    org.cosign_checkpoint("bob")
+    found = validity_of(org.ceremony_state_of(asked), org.state, org.store, at=org.now).condition
+    assert verdict(org, asked) in CODES[found]
+    return found
+
+
+def revoke_key(org: InMemoryOrg, label: str, good_until: str) -> None:
+    """Replace and revoke the signing key of dan or rita, or the agent key of alice."""
+    signers = tuple(
+        signer(f"{label}/2", " ".join(member.roles)) if member.name == label else member
+        for member in POLICY.signers
+    )
+    log = witnessed_log("bob", origin=org.state.policy.log.origin)
+    org.change(
+        signers=signers,
+        log=log,
+        notes=replace(SETTINGS, agents=()).to_json(),
+        revoked_keys=revoked_keys(label, good_until),
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("actions", "days", "expected"),
+    [
+        ("release", 30, Validity.GOOD),
+        ("release revoke", 30, Validity.REVOKED),
+        ("release hold", 2, Validity.HELD),
+        ("release hold", 3, Validity.GOOD),
+        ("release hold revoke", 0, Validity.REVOKED),
+        ("break-glass", 2, Validity.PROVISIONAL),
+        ("break-glass", 3, Validity.LAPSED),
+        ("break-glass hold", 2, Validity.HELD),
+    ],
+)
+def test_a_release_stands_as_the_verifier_says_also_in_a_new_log(
+    actions: str, days: int, expected: Validity
+) -> None:
+    org = InMemoryOrg()
+    first, *_ = [org.release(action=action) for action in actions.split()]
+    org.wait(days * DAY)
+    assert condition(org, first) is expected
+    org.change(log=witnessed_log(origin=NEW_LOG))
+    assert condition(org, first) is expected
+
+
+def test_a_hold_reaches_the_same_bytes_of_its_product_unless_they_lift_it() -> None:
+    org = InMemoryOrg()
+    org.release()
+    twin, gadget = org.release("2.0", artifacts=(subject(),)), org.release(product="gadget")
+    hold = org.ceremony_state_of(org.release(action="hold"))
+    lifting = org.release(lifts=frozenset({hold.chain[-1].entry.digest}))
+    assert [condition(org, request) for request in (twin, gadget, lifting)] == [
+        Validity.HELD,
+        Validity.GOOD,
+        Validity.GOOD,
+    ]
+    assert (
+        validity_of(org.ceremony_state_of(twin), org.state, org.store, at=org.now).until
+        == hold.ceremony.until
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stolen", "new_log"), [(label, when) for label in ("dan", "rita", "alice/witness") for when in range(4)]
+)
+def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log: int) -> None:
+    org = InMemoryOrg()
+
+    def perhaps_lose_the_log(moment: int) -> None:
+        if new_log == moment:
+            org.change(log=witnessed_log(origin=NEW_LOG))
+
+    before = org.release("1", by="alice dan")
+    perhaps_lose_the_log(1)
+    just_before = org.release("2", by="alice dan")
+    perhaps_lose_the_log(2)
+    good_until = org.state.witness_state.head
+    after = org.release("3", by="alice dan")
+    without = org.approve(org.submit_request("bob", version="4"), "dan carol alice")
+    org.cosign_checkpoint("bob")
+    perhaps_lose_the_log(3)
+    revoke_key(org, stolen, good_until)
+    found = [condition(org, request) for request in (before, just_before, after, without)]
+    assert found == [Validity.GOOD, Validity.GOOD, Validity.REVOKED_KEY, Validity.GOOD]
+    assert (asks(org, "bob", version="3"), asks(org, "bob", version="2")) == (
+        OK,
+        "request.already_approved",
+    )
+
+
+def test_a_break_glass_lapses_with_the_role_of_its_approver() -> None:
+    org = InMemoryOrg()
+    asked = org.release(action="break-glass")
+    org.change(signers=tuple(member for member in POLICY.signers if member.name != "carol"))
+    assert condition(org, asked) is Validity.LAPSED
+
+
+def test_a_release_that_a_new_log_dropped_is_unlisted() -> None:
+    org = InMemoryOrg()
+    asked = org.release()
+    org.change()
+    org.adopt(replace(org.propose(log=witnessed_log(origin=NEW_LOG), seen=FIRST_HEAD), inherited=()))
+    assert condition(org, asked) is Validity.UNLISTED
+
+
+def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
+    org = InMemoryOrg()
+    ceremony_state = org.ceremony_state_of(org.release(witness=""))
+    found = [
+        validity_of(ceremony_state, org.state, org.store, at=at).condition
+        for at in (org.now, ceremony_state.request.expires)
+    ]
+    assert found == [Validity.AWAITS_WITNESS, Validity.UNWITNESSED]
+
+
+def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> None:
+    org = InMemoryOrg()
+    org.release()
+    twin = org.release("2.0", artifacts=(subject(),))
+    org.release(action="hold")
+    org.cosign_checkpoint("bob")
+    bundle, status = org.bundle(twin), open_status(org.status_file(), org.trust)
+    assert verify_whole_release(bundle, org.trust, status=None, at=org.now).ceremony.request == twin
+    assert answer(verify_whole_release, bundle, org.trust, status=status, at=org.now) == "release.held"
