@@ -98,9 +98,7 @@ def test_an_ambiguous_archive_is_an_alarm_that_says_what_to_do(
         finding.code: finding.says for finding in change.findings if finding.mark is Severity.CRITICAL
     }
     assert "unreadable" in critical
-    assert critical["unreadable"].endswith(
-        "Reject the release, and ask for a new archive made with a standard tool"
-    )
+    assert critical["unreadable"].endswith("Reject the release, and ask for a standard archive")
     assert len(critical["unreadable"]) <= MAX_FINDING_CHARS
 
 

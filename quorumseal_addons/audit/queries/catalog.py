@@ -73,7 +73,7 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     "policies": (
         AuditQuery("Changes to the policy", "policy", "policies",
-              "signers weaker other_changes digest", "Policy changes and new keys"),
+              "signers weaker other_changes digest", "Policy changes that need attention"),
         organization_report.list_policies,
     ),
     "warnings": (

@@ -120,7 +120,7 @@ class PageHandlers:
         month, history = self._month(), self._snapshot.history
         records, is_complete = self._snapshot.month(month)
         notes = note_exceptions(records, month.has)
-        notes["Policy changes and new keys"] = [
+        notes["Policy changes that need attention"] = [
             note for note in note_policies(history) if month.has(note.at) and note.mark is Severity.WARNING
         ]
         notes["Lost or stolen keys"] = [

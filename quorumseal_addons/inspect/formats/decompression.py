@@ -39,7 +39,7 @@ class AmbiguousArchiveError(UnreadableArtifactError):
     """Installers could read the archive in different ways, so no list of its files can be trusted."""
 
     def __init__(self, reason: str) -> None:
-        super().__init__(f"{reason}. Reject the release, and ask for a new archive made with a standard tool")
+        super().__init__(f"{reason}. Reject the release, and ask for a standard archive")
 
 
 class ResourceBudget:
