@@ -92,9 +92,10 @@ def quorum_text(quorum: Sequence[RoleRequirement]) -> str:
 
 
 def _requirement_text(required: RoleRequirement) -> str:
-    role = "any person" if required.role == EVERYONE else required.role
     checks = f" (with {_named(required.checks, 'check')})" if required.checks else ""
-    return f"{count_text(required.threshold, 'approval')} from {role}{checks}"
+    if required.role == EVERYONE:
+        return f"approval from any {count_text(required.threshold, 'person', 'people')}{checks}"
+    return f"{count_text(required.threshold, 'approval')} from {required.role}{checks}"
 
 
 def _named(names: Set[str], noun: str) -> str:

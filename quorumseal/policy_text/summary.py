@@ -106,9 +106,9 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     if settings.turns:
         yield "Approval order", ", then ".join(settings.turns)
     emergencies = (
-        f"At most {count_text(settings.break_glass_per_quarter, 'break-glass release')} per quarter, "
-        f"each with a veto window of {span_text(settings.veto_window)} and an incident report "
-        f"due in {span_text(settings.report_within)}."
+        f"At most {count_text(settings.break_glass_per_quarter, 'break-glass release')} per product and "
+        f"quarter. Anyone who can still veto has {span_text(settings.veto_window)} to do so, and an "
+        f"incident report is due in {span_text(settings.report_within)}."
     )
     yield "Emergencies", emergencies
     yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())

@@ -204,7 +204,8 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
         yield "Supersedes", "Your open request, whose approvals will not carry over"
     settings = require_readable(state.settings) if request.action is Action.BREAK_GLASS else None
     window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-") if settings else ""
-    yield "Requires", _quorum_text(rule) + (f", followed by a {window} veto window" if settings else "")
+    veto = f", followed by a {window} veto window" if window and rule.veto else ""
+    yield "Requires", _quorum_text(rule) + veto
     yield "Deadline", time_text(notes.deadline)
     if settings:
         yield (

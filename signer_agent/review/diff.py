@@ -23,7 +23,7 @@ def show_release_diff(
     """Display the diff as text or an HTML page, and return the value of ``diff`` for the JSON output."""
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} a release has no diff"
-        raise UserFacingError("usage.arguments", reason, "Omit --diff, --html, and --repository.")
+        raise UserFacingError("usage.arguments", reason, "Omit --diff, --html, and --source.")
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
     stream = sys.stderr if context.as_json else sys.stdout
