@@ -147,7 +147,7 @@ def test_a_policy_is_described_whole() -> None:
     )
     emergencies = (
         "At most 3 break-glass releases per product and quarter. Anyone who can still veto has 10 minutes "
-        "to do so, and an incident report due in 3 days."
+        "to do so, and an incident report is due in 3 days."
     )
     witnesses = (
         "Before a bundle is published, the agent of alice, bob, carol, dan, or rita must verify and cosign "
