@@ -51,11 +51,8 @@ def enroll(
     page = enrollment.key.application if enrollment.key and enrollment.key.is_passkey else None
     require(page == credential.page, "enrollment.keys")
     _check_free(enrollment, members)
-    put(
-        transaction,
-        credential.key.id,
-        replace(credential, envelope=envelope, had=members.listed.get(credential.name)),
-    )
+    used_credential = replace(credential, envelope=envelope, had=members.listed.get(credential.name))
+    put(transaction, credential.key.id, used_credential)
 
 
 def store_sponsored_invitations(transaction: Transaction, members: MemberDirectory, *, at: datetime) -> None:
@@ -105,11 +102,8 @@ def _check_free(enrollment: Enrollment, members: MemberDirectory) -> None:
 
 def _owners_of_keys(members: MemberDirectory, *, but: str | None) -> dict[str, tuple[str, str]]:
     """Map each key ID in use to its owner and purpose, ignoring the enrollment of the credential ``but``."""
-    owners = {
-        name: ("", "invites")
-        for name, credential in members.snapshot.credentials.items()
-        if credential.is_invitation
-    }
+    credentials = members.snapshot.credentials
+    owners = {name: ("", "invites") for name, credential in credentials.items() if credential.is_invitation}
     for enrollment in members.enrollments:
         if enrollment.voucher.id != but:
             owners |= (

@@ -87,11 +87,8 @@ class MemberDirectory:
     def pending(self, *, at: datetime) -> PendingPolicyChanges:
         """Return the pending proposals and enrollments, and the names that have an unused invitation."""
         credentials = self.active_credentials.values()
-        invited = {
-            credential.name
-            for credential in credentials
-            if not credential.envelope and credential.expires and at < credential.expires
-        }
+        unused = (credential for credential in credentials if not credential.envelope)
+        invited = {credential.name for credential in unused if credential.expires and at < credential.expires}
         stored = sorted(self.snapshot.proposals.values(), key=lambda proposal: proposal.at)
         return PendingPolicyChanges(
             proposals=tuple(proposal.proposal for proposal in stored),

@@ -167,9 +167,8 @@ def _draft_first_policy(transaction: Transaction, members: MemberDirectory, *, a
         enrollment.name: enrollment for enrollment in members.enrollments if enrollment.key is not None
     }
     enrollments = [enrolled[name] for name in founders if name in enrolled]
-    source = digest_of(
-        canonical_json([bootstrap.to_json(), *(enrollment.digest for enrollment in enrollments)])
-    )
+    digests = [enrollment.digest for enrollment in enrollments]
+    source = digest_of(canonical_json([bootstrap.to_json(), *digests]))
     for name, stored in members.snapshot.proposals.items():
         if stored.drafted_from == source and at < stored.at + PROPOSAL_LIFETIME:
             return

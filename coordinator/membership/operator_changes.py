@@ -48,22 +48,16 @@ def invite(
     )
     withdraw(transaction, name)
     key, expires = Key.of(invitation.key.public), truncate_to_milliseconds(at) + INVITATION_LIFETIME
-    put(
-        transaction,
-        key.id,
-        EnrollmentCredential(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page),
-    )
+    credential = EnrollmentCredential(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page)
+    put(transaction, key.id, credential)
     return invitation
 
 
 def withdraw(transaction: Transaction, name: str) -> bool:
     """Withdraw a name's invitations and pending enrollments, and return whether there were any."""
     credentials = load_membership(transaction).credentials.values()
-    ending = [
-        credential
-        for credential in credentials
-        if credential.name == name and not (credential.is_over or credential.is_withdrawn)
-    ]
+    own = (credential for credential in credentials if credential.name == name)
+    ending = [credential for credential in own if not (credential.is_over or credential.is_withdrawn)]
     for credential in ending:
         put(transaction, credential.key.id, replace(credential, is_withdrawn=True))
     return bool(ending)
@@ -72,11 +66,8 @@ def withdraw(transaction: Transaction, name: str) -> bool:
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
     """Store an unsigned proposal from the operator, replacing any earlier proposal from the operator."""
     withdraw_drafted(transaction)
-    put(
-        transaction,
-        proposal.policy.digest,
-        StoredProposal(proposal=proposal, at=truncate_to_milliseconds(at)),
-    )
+    stored = StoredProposal(proposal=proposal, at=truncate_to_milliseconds(at))
+    put(transaction, proposal.policy.digest, stored)
 
 
 def withdraw_drafted(transaction: Transaction) -> None:

@@ -61,13 +61,8 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
     reported = set[str]()  # The running coordinator and the database checks can report the same problem.
     # The screen ends with the first problem. The process is checked last, because the advice to start it
     # helps only when nothing else is wrong.
-    for part in (
-        _examine_database,
-        _examine_keys,
-        _examine_certificate,
-        _examine_directories,
-        _examine_process,
-    ):
+    parts = (_examine_database, _examine_keys, _examine_certificate, _examine_directories, _examine_process)
+    for part in parts:
         found: list[DiagnosticResult] = []
         try:
             found.extend(part(settings, at))
@@ -198,9 +193,8 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         yield failed_check(says, "Upgrade Quorumseal on this server.")
     elif state.settings.jobs:
         yield passed_check(f"CI jobs can request releases with --as-job {address_for_jobs(settings)}")
-    for proposal in (
-        proposal for proposal in pending.proposals if proposal.policy.log.key != state.policy.log.key
-    ):
+    log_key = state.policy.log.key
+    for proposal in (proposal for proposal in pending.proposals if proposal.policy.log.key != log_key):
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
         says = f"The proposal for a new {'log' if is_new_log else 'log key'} is waiting for {awaited} to sign"

@@ -51,10 +51,9 @@ def make_address_invitations(settings: CoordinatorSettings, names: Iterable[str]
     The secrets in these invitations are not registered in the database, so they cannot be used to enroll.
     """
     fingerprint = _fingerprint(settings)
+    organisation, address = settings.organisation, settings.address
     return {
-        name: Invitation(
-            name=name, organisation=settings.organisation, address=settings.address, fingerprint=fingerprint
-        )
+        name: Invitation(name=name, organisation=organisation, address=address, fingerprint=fingerprint)
         for name in names
     }
 

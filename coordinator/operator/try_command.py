@@ -206,10 +206,7 @@ def _interrupts_deferred() -> Iterator[None]:
     """Defer signals during the block. An interrupt while a subprocess starts could leave it orphaned."""
     received: list[int] = []
     interrupts = signal.SIGHUP, signal.SIGINT, signal.SIGTERM
-    handlers = {
-        interrupt: signal.signal(interrupt, lambda number, _: received.append(number))
-        for interrupt in interrupts
-    }
+    handlers = {kind: signal.signal(kind, lambda number, _: received.append(number)) for kind in interrupts}
     try:
         yield
     finally:

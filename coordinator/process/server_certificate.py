@@ -40,10 +40,8 @@ class ServerTls(Frozen):
     @property
     def expires(self) -> datetime:
         """The earliest expiry time of any certificate in the chain."""
-        return min(
-            certificate.not_valid_after_utc
-            for certificate in x509.load_pem_x509_certificates(self.certificate)
-        )
+        chain = x509.load_pem_x509_certificates(self.certificate)
+        return min(certificate.not_valid_after_utc for certificate in chain)
 
     @property
     def der(self) -> bytes:

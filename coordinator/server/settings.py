@@ -257,10 +257,6 @@ def change_setting(directory: DataDirectory, name: str, value: str | list[str]) 
     )
     if not found:
         reason = f"Cannot update {name} in {shell_quote(str(directory.settings_file))} automatically"
-        raise UserFacingError(
-            "usage.settings",
-            reason,
-            "Edit the file so that it contains this line:",
-            command=setting_line(name, value),
-        )
+        next_step = "Edit the file so that it contains this line:"
+        raise UserFacingError("usage.settings", reason, next_step, command=setting_line(name, value))
     replace_file(str(directory.settings_file), text.encode())

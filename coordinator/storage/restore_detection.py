@@ -66,9 +66,8 @@ def read_location(connection: Connection) -> str:
         return f"inode {Path(str(url.database)).stat().st_ino}"
     system, database, table, is_replica = connection.execute(_SERVER).one()
     if is_replica:
-        raise CannotWriteError(
-            "it is a read-only replica", "Wait for the failover to finish, or connect to the primary."
-        )
+        next_step = "Wait for the failover to finish, or connect to the primary."
+        raise CannotWriteError("it is a read-only replica", next_step)
     host = url.query.get("host") or url.host or os.environ.get("PGHOST", "")
     return f"{host}/{system}/{database}/{table}/{find_timeline(connection) or ''}"
 

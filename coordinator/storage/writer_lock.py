@@ -297,8 +297,6 @@ class PostgresWriterLock:
 
 def create_writer_lock(engines: Engines, clock: LogClock) -> SqliteWriterLock | PostgresWriterLock:
     """Return the writer lock implementation for this database. The lock is not yet acquired."""
-    return (
-        PostgresWriterLock(engines, clock)
-        if engines.file is None
-        else SqliteWriterLock(engines, engines.file)
-    )
+    if engines.file is None:
+        return PostgresWriterLock(engines, clock)
+    return SqliteWriterLock(engines, engines.file)

@@ -100,10 +100,8 @@ class InspectionResult(JsonObject):
         This is the worst result that the inspector could have returned, so an attacker gains nothing by
         crafting a file that crashes or stalls the inspector.
         """
-        return cls(
-            findings=(Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says),),
-            failed=INSPECTED_CHECKS,
-        )
+        finding = Finding(code=INSPECTOR_FAILED, mark=Severity.CRITICAL, says=says)
+        return cls(findings=(finding,), failed=INSPECTED_CHECKS)
 
 
 def inspect(

@@ -94,10 +94,8 @@ class ReleaseExporter:
         cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
         if self._host.entries(cursor.position, wait_seconds=wait_seconds):
             with self._host.log() as (state, history):
-                touched = [
-                    ceremony_state.release
-                    for ceremony_state in releases_affected_since(cursor.position, state, history)
-                ]
+                affected = releases_affected_since(cursor.position, state, history)
+                touched = [ceremony_state.release for ceremony_state in affected]
             for release in touched:
                 self._retries.pop(release, None)
             cursor = DeliveryCursor(
@@ -145,13 +143,10 @@ class ReleaseExporter:
             }
             earlier = None if record is None else load_ceremony(history, record.request)
         ceremony_state = conditions.get(Validity.GOOD)
-        wanted = (
-            DeliveryRecord(
-                request=ceremony_state.request.digest, edition=self._edition(state, ceremony_state)
-            )
-            if ceremony_state
-            else None
-        )
+        wanted = None
+        if ceremony_state:
+            edition = self._edition(state, ceremony_state)
+            wanted = DeliveryRecord(request=ceremony_state.request.digest, edition=edition)
         if record is not None and earlier is not None and replace(record, is_done=False) != wanted:
             store_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
             self._withdraw(earlier)
@@ -166,17 +161,11 @@ class ReleaseExporter:
 
 def releases_affected_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
     """Yield the releases whose validity may have been changed by the log entries from ``position`` onward."""
-    yield from (
-        ceremony_state
-        for ceremony_state in witnessed_since(history, position)
-        if ceremony_state.request.action.releases
-    )
+    witnessed = witnessed_since(history, position)
+    yield from (ceremony_state for ceremony_state in witnessed if ceremony_state.request.action.releases)
     max_count = max(state.size - position, 1)
-    revocations = (
-        stored
-        for stored in history.find(index_keys.revocations(), newest=max_count)
-        if stored.position >= position
-    )
+    newest = history.find(index_keys.revocations(), newest=max_count)
+    revocations = (stored for stored in newest if stored.position >= position)
     products = {load_ceremony(history, stored.entry.ceremony or "").request.product for stored in revocations}
     for product in products:  # A revocation applies to the same files in every version (V6).
         yield from find_ceremonies(history, index_keys.released(product))

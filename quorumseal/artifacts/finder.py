@@ -151,7 +151,5 @@ def is_manifest(data: bytes) -> bool:
         return False
     parts = [part for name, part in pairs if name.casefold() in _MANIFEST_FIELDS]
     items = [item for part in parts for item in (part if isinstance(part, list) else [part])]
-    return any(
-        isinstance(item, tuple) and any(name.casefold() in _DIGEST_FIELDS for name, _ in item)
-        for item in items
-    )
+    objects = (item for item in items if isinstance(item, tuple))
+    return any(name.casefold() in _DIGEST_FIELDS for fields in objects for name, _ in fields)

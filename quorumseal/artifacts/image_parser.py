@@ -372,11 +372,8 @@ def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> P
     config = read_descriptor(fields.get("config"))
     config_data = fetch_checked(config, fetch)
     configuration = read_configuration(config_data)
-    if (
-        config.media_type not in _CONFIGS
-        and manifest.media_type == MANIFEST
-        and configuration.diff_ids is None
-    ):
+    has_image_config = config.media_type in _CONFIGS
+    if not has_image_config and manifest.media_type == MANIFEST and configuration.diff_ids is None:
         described = {ARTIFACT_TYPE: _printable(config.media_type), "Artifact config": config_data.decode()}
         described["Layer types"] = _printable(shlex.join(layer.media_type for layer in layers))
         configuration = replace(configuration, settings=described | configuration.settings)

@@ -83,14 +83,14 @@ def _find_programs(options: Options) -> list[tuple[_Program, Path]]:
         return [(_AGENT, Path(options.home))]
     if options.data_dir:
         return [(_COORDINATOR, Path(options.data_dir))]
-    deproblems = [(program, program.default_directory) for program in (_COORDINATOR, _AGENT)]
+    defaults = [(program, program.default_directory) for program in (_COORDINATOR, _AGENT)]
     if found := [
         (program, directory)
-        for program, directory in deproblems
+        for program, directory in defaults
         if os.path.exists(directory / program.settings_file)
     ]:
         return found
-    places = " or ".join(shell_quote(str(directory)) for _, directory in deproblems)
+    places = " or ".join(shell_quote(str(directory)) for _, directory in defaults)
     next_step = "Specify an agent home directory with --home, or a data directory with --data-dir."
     raise UserFacingError("usage.arguments", f"No agent or coordinator was found in {places}", next_step)
 

@@ -99,10 +99,8 @@ def _list_bundles(directory: str) -> dict[str, int]:
     """Map the path of each bundle in a directory to its size, stopping after ``MAX_BUNDLES + 1`` bundles."""
     with reading(directory), os.scandir(directory or os.curdir) as entries:
         bundles = (entry for entry in entries if entry.name.endswith(SUFFIX) and os.path.isfile(entry.path))
-        return {
-            os.path.join(directory, entry.name): entry.stat().st_size
-            for entry in islice(bundles, MAX_BUNDLES + 1)
-        }
+        first_bundles = islice(bundles, MAX_BUNDLES + 1)
+        return {os.path.join(directory, entry.name): entry.stat().st_size for entry in first_bundles}
 
 
 def _peek_at_request(path: str) -> bytes:

@@ -214,10 +214,8 @@ def run_manifest(
     results = verify_manifest(entries, progress_meter("Hashing"))
     failed = [(entry, result) for entry, result in results if isinstance(result, UserFacingError)]
     verified = [(entry, result) for entry, result in results if isinstance(result, VerificationResult)]
-    warnings = [
-        *dict.fromkeys(text for _, result in results for text in result.warnings),
-        *at_warnings(at_option),
-    ]
+    release_warnings = dict.fromkeys(text for _, result in results for text in result.warnings)
+    warnings = [*release_warnings, *at_warnings(at_option)]
     codes = (error.code for _, error in failed)
     code = min(codes, key=lambda error_code: _MOST_SEVERE_FIRST.index(exit_code_of(error_code)), default=None)
 
@@ -256,9 +254,8 @@ def _draw_verified(
         screen.say(Severity.PROVED, f"Verified: {len(verified):,} of {len(verified):,}.")
     screen.facts((shell_quote(entry.path), _release_text(result)) for entry, result in verified[:MAX_SHOWN])
     _draw_rest(screen, len(verified), warnings)
-    for severity, text in dict.fromkeys(
-        revocations_line(result.trust_context, at=at) for _, result in verified
-    ):
+    revocation_lines = (revocations_line(result.trust_context, at=at) for _, result in verified)
+    for severity, text in dict.fromkeys(revocation_lines):
         screen.say(severity, text)
 
 
@@ -275,11 +272,9 @@ def _release_text(verified: VerificationResult) -> str:
 
 
 def _result_json(result: Result) -> dict[str, object]:
-    return (
-        verified_json(result)
-        if isinstance(result, VerificationResult)
-        else {"verified": False, **result.to_json()}
-    )
+    if isinstance(result, VerificationResult):
+        return verified_json(result)
+    return {"verified": False, **result.to_json()}
 
 
 def _junit_xml(results: Sequence[tuple[ManifestEntry, Result]]) -> str:

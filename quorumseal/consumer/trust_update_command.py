@@ -138,9 +138,8 @@ def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus, at: datetime)
 def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
     screen, status, organisation = Screen(sys.stdout), update.status, update.after.organisation
     verb = "already pins" if update.after == update.before else "now pins"
-    screen.say(
-        Severity.PROVED, f"{shell_quote(path)} {verb} this root of trust and policy for {organisation}:"
-    )
+    headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organisation}:"
+    screen.say(Severity.PROVED, headline)
     screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
     when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
     screen.say(

@@ -34,12 +34,8 @@ def suggest_policy_file(
     organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool = False
 ) -> str:
     """Return the text of a ``policy.toml`` file with default rules for the given people and products."""
-    for name in (
-        organisation,
-        *products,
-        *roles_of,
-        *(role for roles in roles_of.values() for role in roles),
-    ):
+    role_names = [role for roles in roles_of.values() for role in roles]
+    for name in (organisation, *products, *roles_of, *role_names):
         check_name(name)
     return write_policy_config(suggest_policy_config(organisation, products, roles_of, demo=demo))
 

@@ -78,9 +78,8 @@ def _changed(
 
 
 def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    before, after = (
-        {signer.name: replace(signer, keys=()) for signer in policy.signers} for policy in (old, new)
-    )
+    before = {signer.name: replace(signer, keys=()) for signer in old.signers}
+    after = {signer.name: replace(signer, keys=()) for signer in new.signers}
     veto_roles = {role for rule in new.rules for role in rule.veto}
     for name in sorted(before.keys() | after.keys()):
         if name not in after:

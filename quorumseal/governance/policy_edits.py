@@ -88,10 +88,8 @@ def draft_change(
         name: tuple(key for key in keys if key.id not in revoking) for name, keys in old.signing.items()
     }
     agents = {name: key for name, key in old.agents.items() if key.id not in revoking}
-    without_keys = {
-        *config.without_keys,
-        *(name for name in config.roles_of if old.signing.get(name) and not signing[name]),
-    }
+    losing_all_keys = (name for name in config.roles_of if old.signing.get(name) and not signing[name])
+    without_keys = {*config.without_keys, *losing_all_keys}
     for name in config.roles_of:
         if old.signing.get(name) and name in config.without_keys:
             continue
@@ -252,16 +250,11 @@ def _choose(
     former = {key_id for key_id, (owner, _) in context.owners.items() if owner == name}
     is_named = name in options.add or name not in old.signing
     had_agent = any(not context.owners[key_id][1].is_passkey for key_id in former)
-    lacks_keys = (
-        _has_lost(name, old, revoking)
-        or (bool(former) and not old.signing.get(name))
-        or (had_agent and name not in old.agents)
-    )
-    barred = {
-        *revoking,
-        *(key.id for key in old.revoked),
-        *(context.owners.keys() - (former if is_named else own)),
-    }
+    has_no_signing_key = bool(former) and not old.signing.get(name)
+    has_no_agent_key = had_agent and name not in old.agents
+    lacks_keys = _has_lost(name, old, revoking) or has_no_signing_key or has_no_agent_key
+    allowed = former if is_named else own
+    barred = {*revoking, *(key.id for key in old.revoked), *(context.owners.keys() - allowed)}
     candidates: dict[tuple[Key, ...], Enrollment] = {}
     for enrollment in enrollments:
         if enrollment.name != name or enrollment.key is None:

@@ -227,9 +227,8 @@ def _keys(table: FieldReader) -> list[str]:
 def _names(fields: FieldReader, name: str, default: Iterable[str] = ()) -> frozenset[str]:
     if name not in fields:
         return frozenset(default)
-    return frozenset(
-        _parse(FieldReader({name: text}, fields.where), name, check_name) for text in fields.texts(name)
-    )
+    readers = (FieldReader({name: text}, fields.where) for text in fields.texts(name))
+    return frozenset(_parse(reader, name, check_name) for reader in readers)
 
 
 def _parse(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> _Read:

@@ -67,10 +67,8 @@ class CommitTimes:
             commit = commits[-1]
             while notes and notes[-1].position > commit.position:
                 cosignature, size = self._open(notes.pop())
-                if (
-                    cosignature.at + _COSIGNATURE_PRECISION <= instant
-                    and cosignature.key.id not in distrusted
-                ):
+                is_earlier = cosignature.at + _COSIGNATURE_PRECISION <= instant
+                if is_earlier and cosignature.key.id not in distrusted:
                     seen_by[cosignature.witness] = max(size, seen_by.get(cosignature.witness, 0))
             witnesses = sum(size > commit.position for size in seen_by.values())
             if witnesses >= self._logs[commit.entry.policy].threshold:

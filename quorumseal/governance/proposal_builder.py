@@ -85,11 +85,8 @@ def draft(
     signers = signers_of(config, keyring)
     root = _draft_root(config, signers, base.root, renews=renews_root)
     root_payload = None if root is base.root else write_payload(root)
-    agents = {
-        signer.name: keyring.agents[signer.name]
-        for signer in signers
-        if signer.keys and signer.name in keyring.agents
-    }
+    names_with_keys = (signer.name for signer in signers if signer.keys)
+    agents = {name: keyring.agents[name] for name in names_with_keys if name in keyring.agents}
     settings = replace(
         config.settings,
         agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
@@ -160,11 +157,8 @@ def _draft_holders(config: PolicyConfig, holders: KeyShareHolders | None) -> Key
 
 def _draft_log(config: PolicyConfig, keyring: Keyring, agents: Mapping[str, Key]) -> LogConfig:
     named = config.people if config.witnesses is None else config.witnesses
-    witnesses = (
-        Witness(name=f"{config.organisation}/{name}", key=key)
-        for name, key in agents.items()
-        if name in named
-    )
+    prefix = f"{config.organisation}/"
+    witnesses = (Witness(name=prefix + name, key=key) for name, key in agents.items() if name in named)
     threshold = config.witness_threshold
     return LogConfig(
         origin=keyring.origin, key=keyring.log_key, witnesses=tuple(witnesses), threshold=threshold

@@ -40,11 +40,8 @@ def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return the people who can be a requester. A machine signer can make a request on anyone's behalf."""
     listed = list(signers)
     by_machine = any(signer.machine and signer.roles & rule.requesters for signer in listed)
-    return [
-        signer.name
-        for signer in listed
-        if not signer.machine and (by_machine or signer.roles & rule.requesters)
-    ]
+    persons = (signer for signer in listed if not signer.machine)
+    return [signer.name for signer in persons if by_machine or signer.roles & rule.requesters]
 
 
 def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[str]:
@@ -115,11 +112,8 @@ def _check_jobs(config: PolicyConfig) -> None:
         if count > 1:
             raise invalid("duplicate_account", count=count, number=number, host=host)
     releases = rules_for(Action.RELEASE, config.rules)
-    barred = {
-        role
-        for rule in config.rules
-        for role in (*rule.veto, *(requirement.role for requirement in rule.quorum))
-    }
+    barred = {role for rule in config.rules for role in rule.veto}
+    barred |= {requirement.role for rule in config.rules for requirement in rule.quorum}
     barred |= {role for rule in config.rules if rule not in releases for role in rule.requesters}
     for job in config.settings.jobs or ():
         _check_known(f"[jobs.{job.product}]", [job.machine], config.machines.keys(), "machine")
@@ -165,9 +159,8 @@ def _check_names(config: PolicyConfig) -> None:
         if unknown := {*rule.requesters, *rule.veto, *(required.role for required in rule.quorum)} - roles:
             raise invalid("unknown_role_in_rule", rule=rule, role=min(unknown))
     products = {product for rule in config.rules for product in rule.products}
-    _check_known(
-        "[sources]", [source.product for source in config.settings.sources or ()], products, "product"
-    )
+    source_products = [source.product for source in config.settings.sources or ()]
+    _check_known("[sources]", source_products, products, "product")
     counts = Counter((rule.action, product) for rule in config.rules for product in sorted(rule.products))
     for (action, product), count in counts.items():
         if count > 1:

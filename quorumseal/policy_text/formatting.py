@@ -156,11 +156,9 @@ def awaited_text(groups: Iterable[SignerThreshold]) -> str:
     def group_text(group: SignerThreshold) -> str:
         if group.threshold == len(group.names):
             return all_of(group.names)
-        return (
-            all_of(group.names, "or")
-            if group.threshold == 1
-            else f"{group.threshold} of {all_of(group.names)}"
-        )
+        if group.threshold == 1:
+            return all_of(group.names, "or")
+        return f"{group.threshold} of {all_of(group.names)}"
 
     return ", and for ".join(sorted(map(group_text, groups)))
 

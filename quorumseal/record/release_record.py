@@ -109,9 +109,8 @@ class ReleaseRecord(Frozen):
 
     def awaits(self, name: str) -> bool:
         """Return whether the named signer can currently approve or veto an open request for this release."""
-        return any(
-            name in step.who and step.do in (PendingAction.DECIDE, PendingAction.VETO) for step in self.next
-        )
+        deciding = (PendingAction.DECIDE, PendingAction.VETO)
+        return any(name in step.who and step.do in deciding for step in self.next)
 
 
 _STATES: Final = {
@@ -245,15 +244,10 @@ def _follow_up_steps(
 ) -> Iterator[NextStep]:
     """Yield the steps that can remain after approval: reporting, ratifying, reapproving, and witnessing."""
     for ceremony in ceremonies:
-        if (
-            ceremony.is_committed
-            and ceremony.request.action is Action.BREAK_GLASS
-            and not ceremony.declarations(Report)
-        ):
-            involved = {
-                *ceremony.request.requesters,
-                *(decision.decision.signer for decision in ceremony.decisions),
-            }
+        is_break_glass = ceremony.request.action is Action.BREAK_GLASS
+        if ceremony.is_committed and is_break_glass and not ceremony.declarations(Report):
+            deciders = (decision.decision.signer for decision in ceremony.decisions)
+            involved = {*ceremony.request.requesters, *deciders}
             reporters = _people_with_usable_keys(involved, state)
             yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)

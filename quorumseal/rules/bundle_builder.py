@@ -82,9 +82,8 @@ def changes_publication(before: LogState, after: LogState) -> bool:
         return True
     existing, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
     ceremonies = (before.open_ceremonies.get(commit.request) for commit in added)
-    return existing != old.commits or not all(
-        ceremony and ceremony.request.action.releases for ceremony in ceremonies
-    )
+    are_all_releases = all(ceremony and ceremony.request.action.releases for ceremony in ceremonies)
+    return existing != old.commits or not are_all_releases
 
 
 def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
@@ -119,10 +118,8 @@ def make_status(
     """
     if (logged := find_witnessed_status(state, history)) is None:
         return None
-    notes = (
-        _entry_at(history, index_keys.COSIGNATURES, cosigned_status.note)
-        for cosigned_status in state.cosignatures.proving
-    )
+    proving = state.cosignatures.proving
+    notes = (_entry_at(history, index_keys.COSIGNATURES, cosigned.note) for cosigned in proving)
     adopted = load_policy(history, logged.entry.policy)
     status = Status(
         signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
@@ -146,10 +143,8 @@ def _recent_ceremonies(
     for stored in history.find(index_keys.revocations(), before=state.size):
         if stored.position > status.position and stored.entry.policy == status.entry.policy:
             ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
-            size, until = (
-                sum(len(logged.entry.data) for logged in ceremony_state.chain),
-                ceremony_state.ceremony.until,
-            )
+            size = sum(len(logged.entry.data) for logged in ceremony_state.chain)
+            until = ceremony_state.ceremony.until
             if size <= remaining_bytes and (until is None or at < until):
                 remaining_bytes -= size
                 yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))

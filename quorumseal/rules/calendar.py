@@ -73,11 +73,8 @@ class BusinessCalendar(JsonObject):
             raise FormatError(f"expected a time zone such as Europe/Lisbon, got {quoted(self.zone)}")
         if not self.days or not set(self.days) <= set(DAYS):
             raise FormatError(f"working days must be one or more of {', '.join(DAYS)}")
-        if not (
-            _TIME_OF_DAY.fullmatch(self.starts)
-            and _TIME_OF_DAY.fullmatch(self.ends)
-            and self.starts < self.ends
-        ):
+        are_times = _TIME_OF_DAY.fullmatch(self.starts) and _TIME_OF_DAY.fullmatch(self.ends)
+        if not (are_times and self.starts < self.ends):
             raise FormatError("working hours must be times such as 09:00, with the start before the end")
         for holiday in self.holidays:
             if not _is_date(holiday):

@@ -123,9 +123,8 @@ class CeremonyState(Frozen, kw_only=True):
     def objectors(self) -> set[str]:
         """The signers who rejected the request, except for requesters, whose rejection is a cancellation."""
         decisions = (decision.decision for decision in self.decisions)
-        return {
-            decision.signer for decision in decisions if isinstance(decision, Rejection)
-        } - self.request.requesters
+        rejecters = {decision.signer for decision in decisions if isinstance(decision, Rejection)}
+        return rejecters - self.request.requesters
 
     @property
     def is_witnessed(self) -> bool:
@@ -178,11 +177,8 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
     entry = logged.entry
     match entry.type:
         case EntryType.STATEMENT:
-            return replace(
-                ceremony_state,
-                ceremony=add_decision(ceremony_state.ceremony, entry),
-                chain=(*ceremony_state.chain, logged),
-            )
+            ceremony = add_decision(ceremony_state.ceremony, entry)
+            return replace(ceremony_state, ceremony=ceremony, chain=(*ceremony_state.chain, logged))
         case EntryType.POLICY:
             return replace(ceremony_state, ending=EndReason.VOID, ended_at=entry.at)
         case EntryType.NOTE if entry.ceremony is None:
@@ -194,10 +190,8 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
             declaration = read_declaration(read_body(entry, Envelope).payload)
             # Key blocks are never indexed under a ceremony.
             assert not isinstance(declaration, KeyBlock)  # noqa: S101
-            return replace(
-                ceremony_state,
-                declared=(*ceremony_state.declared, LoggedDeclaration(at=entry.at, declaration=declaration)),
-            )
+            logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
+            return replace(ceremony_state, declared=(*ceremony_state.declared, logged_declaration))
         case _:
             chain = (*ceremony_state.chain, logged)
             return replace(ceremony_state, chain=chain, ending=end_reason_of(entry), ended_at=entry.at)

@@ -106,9 +106,7 @@ class CosignatureTracker(JsonObject):
 
     def lacks_status(self, witness: str, position: int | None) -> bool:
         """Return whether the status entry at ``position`` still needs a cosignature from this witness."""
-        own_positions = (
-            cosigned_status.status for cosigned_status in self.ahead if cosigned_status.witness == witness
-        )
+        own_positions = (cosigned.status for cosigned in self.ahead if cosigned.witness == witness)
         return position is not None and position > max(own_positions, default=self.witnessed_status)
 
     def with_commit(self, position: int, ceremony: Ceremony, at: datetime) -> "CosignatureTracker":
@@ -121,9 +119,8 @@ class CosignatureTracker(JsonObject):
             missing=policy.log.threshold,
             witnesses=frozenset(witness.name for witness in policy.log.witnesses),
         )
-        return replace(
-            self, commits=tuple(tracked for tracked in (*self.commits, commit) if at < tracked.until)
-        )
+        unexpired = tuple(tracked for tracked in (*self.commits, commit) if at < tracked.until)
+        return replace(self, commits=unexpired)
 
     def with_status(self, position: int, at: datetime) -> "CosignatureTracker":
         """Record a new status entry, and drop the commits whose time has run out."""
@@ -159,8 +156,5 @@ class CosignatureTracker(JsonObject):
         if len(ahead) < threshold:
             return replace(self, ahead=ahead)
         witnessed = min(cosigned_status.status for cosigned_status in ahead)
-        return replace(
-            self,
-            ahead=tuple(cosigned_status for cosigned_status in ahead if cosigned_status.status > witnessed),
-            proving=ahead,
-        )
+        still_ahead = tuple(cosigned for cosigned in ahead if cosigned.status > witnessed)
+        return replace(self, ahead=still_ahead, proving=ahead)

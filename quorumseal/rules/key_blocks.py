@@ -98,11 +98,8 @@ def add_block(
     require(not block.keys <= already_voted, "block.repeated", owner=owner)
 
     vote = BlockVote(signer=block.signer, key=key.id, at=at, owner=owner, keys=block.keys)
-    person_votes = [
-        block_vote
-        for block_vote in (*votes, vote)
-        if block_vote.owner == owner and block_vote.signer in policy.persons
-    ]
+    for_owner = (block_vote for block_vote in (*votes, vote) if block_vote.owner == owner)
+    person_votes = [block_vote for block_vote in for_owner if block_vote.signer in policy.persons]
     voters = {key_id: {vote.signer for vote in person_votes if key_id in vote.keys} for key_id in block.keys}
     blocked = {*blocked, *(key_id for key_id, names in voters.items() if len(names) >= MIN_BLOCKERS)}
     if block.signer == owner:

@@ -65,10 +65,8 @@ def list_revocations(
         if outcome.revocation and product in (None, outcome.revocation.product)
     )
     found = history.find(index_keys.revocations(product), before=before)
-    return (
-        *old,
-        *(_load_outcome(stored.entry, history) for stored in found if stored.position > inherited.first),
-    )
+    new = (_load_outcome(stored.entry, history) for stored in found if stored.position > inherited.first)
+    return (*old, *new)
 
 
 def _load_outcome(commit: Entry, history: LogHistory) -> Outcome:
@@ -93,8 +91,6 @@ def is_covered_by_head(
     """
     commit = ceremony.chain[-1]
     if head in inherited.places:
-        return (
-            commit.position < inherited.first
-            and inherited.places[commit.entry.digest] <= inherited.places[head]
-        )
+        is_inherited = commit.position < inherited.first
+        return is_inherited and inherited.places[commit.entry.digest] <= inherited.places[head]
     return any(commit.position <= stored.position for stored in history.find(index_keys.head(head)))

@@ -46,11 +46,7 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
         # The approval order only delays invitations, so it is safe to invite everybody at once.
         return awaited
     turns = state.settings.turns
-    short_roles = {
-        role_tally.role
-        for role_tally in seats
-        if role_tally.awaited and len(role_tally.signers) < role_tally.threshold
-    }
+    short_roles = {seat.role for seat in seats if seat.awaited and len(seat.signers) < seat.threshold}
     first = next((index for index, role in enumerate(turns) if role in short_roles), len(turns))
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
 
@@ -64,12 +60,8 @@ def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> froze
     """
     policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)
-    with_agents = invited & {
-        signer.name
-        for signer in policy.signers
-        for key in signer.keys
-        if _is_usable_signing_key(key, state.blocked)
-    }
+    keys = ((signer.name, key) for signer in policy.signers for key in signer.keys)
+    with_agents = invited & {name for name, key in keys if _is_usable_signing_key(key, state.blocked)}
     reviewers = policy.persons & {
         decision.decision.signer
         for decision in ceremony_state.decisions

@@ -63,20 +63,15 @@ def validity_of(
     ceremony_state: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
 ) -> ValidityResult:
     """Return the validity of a committed regular or break-glass release, following rules V3 to V7."""
-    ceremony, policy, listed = (
-        ceremony_state.ceremony,
-        state.policy,
-        is_listed(ceremony_state, state.inherited),
-    )
+    ceremony, policy = ceremony_state.ceremony, state.policy
+    listed = is_listed(ceremony_state, state.inherited)
     applying = applicable_revocations(
         ceremony_state.request, revocations_of(state, history, ceremony_state.request.product), at=at
     )
     ends = [outcome.revocation.until for outcome in applying if outcome.revocation]
     void = find_void_keys(ceremony_state, policy.revoked_keys, state, history)
-    is_awaited = any(
-        commit.request == ceremony_state.request.digest and at < commit.until
-        for commit in state.cosignatures.commits
-    )
+    digest = ceremony_state.request.digest
+    is_awaited = any(commit.request == digest and at < commit.until for commit in state.cosignatures.commits)
     applies = {
         Validity.REVOKED: None in ends,
         Validity.UNLISTED: not listed,

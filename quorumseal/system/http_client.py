@@ -265,9 +265,8 @@ class ResponseChunk(Frozen):
 
 def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
     """Download a URL into memory, following redirects. Raise ``HttpRequestError`` if the download fails."""
-    return b"".join(
-        chunk.data for chunk in fetch_chunks(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
-    )
+    limits = FetchLimits(max_bytes=max_bytes, seconds=seconds)
+    return b"".join(chunk.data for chunk in fetch_chunks(url, limits))
 
 
 def fetch_chunks(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:

@@ -53,11 +53,8 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = describe_settings_error(str(file), f"[{name}] is not a known table")
-            fix = (
-                f"Rename the table to one of these, then restart: {', '.join(known)}."
-                if known
-                else "Remove the table."
-            )
+            rename = f"Rename the table to one of these, then restart: {', '.join(known)}."
+            fix = rename if known else "Remove the table."
             raise UserFacingError("usage.settings", reason, fix)
 
 

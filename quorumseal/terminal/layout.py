@@ -113,10 +113,8 @@ def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
     for label, text in pairs:
         if indent + max(_MIN_VALUE_WIDTH, *map(columns, text.split(" "))) <= width:
             first, *rest = wrap(text, width - indent)
-            lines += [
-                label + " " * (indent - columns(label)) + first,
-                *(" " * indent + line for line in rest),
-            ]
+            lines.append(label + " " * (indent - columns(label)) + first)
+            lines.extend(" " * indent + line for line in rest)
         else:
             lines += [*wrap(label, width), *(GAP + line for line in wrap(text, width - len(GAP)))]
     return lines

@@ -307,9 +307,8 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
     for signers, findings in by_signers.items():
         screen.line()
         screen.line(f"Findings signed by {names_text(signers, you=you)}")
-        informational = [finding for finding in findings if finding.is_informational][
-            :MAX_INFORMATIONAL_FINDINGS
-        ]
+        all_informational = [finding for finding in findings if finding.is_informational]
+        informational = all_informational[:MAX_INFORMATIONAL_FINDINGS]
         shown = [finding for finding in findings if not finding.is_informational] + informational
         for number, finding in enumerate(shown):
             _draw_untrusted_finding(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)

@@ -36,9 +36,8 @@ class Screen:
     def say(self, severity: Severity, text: str, *, indent: str = "") -> None:
         """Write a message that starts with the symbol for its severity, such as ``✓`` or ``!``."""
         first, *rest = wrap(_printable(text), self._width - len(indent))
-        self._write(
-            [f"{indent}{self._style.mark(severity)} {first}", *(indent + GAP + line for line in rest)]
-        )
+        first_line = f"{indent}{self._style.mark(severity)} {first}"
+        self._write([first_line, *(indent + GAP + line for line in rest)])
 
     def add(self, text: str, *, indent: str = "") -> None:
         """Write a follow-up line, indented to align with the text of the preceding message."""

@@ -62,12 +62,8 @@ def script_of(letter: str) -> str:
         return "LATIN" if letter.isalpha() else ""
     full_name = name(letter, "")
     script = full_name.partition(" ")[0].partition("-")[0]
-    if (
-        is_invisible(letter)
-        or script not in SCRIPTS
-        or category(letter)[0] not in "LM"
-        or normalize("NFKC", letter) != letter
-    ):
+    is_plain_letter = category(letter)[0] in "LM" and normalize("NFKC", letter) == letter
+    if is_invisible(letter) or script not in SCRIPTS or not is_plain_letter:
         return ""
     if script == "LATIN" and not any(low <= ord(letter) <= high for low, high in _LATIN_LETTERS):
         return ""

@@ -191,11 +191,9 @@ def connect(
         patience: How many seconds to keep retrying after all addresses have failed once.
         allowance: The limit on the total time spent in RPCs. By default, there is no limit.
     """
-    return GrpcTransport(
-        ChannelPool(
-            address, certificate_pem, organisation, agent_key, patience, allowance or CoordinatorTimeBudget()
-        )
-    )
+    time_budget = allowance or CoordinatorTimeBudget()
+    pool = ChannelPool(address, certificate_pem, organisation, agent_key, patience, time_budget)
+    return GrpcTransport(pool)
 
 
 def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:

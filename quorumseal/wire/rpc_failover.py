@@ -119,11 +119,8 @@ class ChannelPool:
             retry_deadline = retry_deadline or time.monotonic() + self._retry_seconds
             pause = min(2 * pause, _MAX_PAUSE_SECONDS)
             delay = pause * random.uniform(0.5, 1)  # noqa: S311 - retry jitter is not security-sensitive
-            if (
-                set(causes) == {"slow"}
-                or time.monotonic() + delay > retry_deadline
-                or self._closed.wait(delay)
-            ):
+            all_are_slow = set(causes) == {"slow"}
+            if all_are_slow or time.monotonic() + delay > retry_deadline or self._closed.wait(delay):
                 raise self.unreachable(min(causes, key=lambda cause: cause == "coordinator.standby"))
 
     def unreachable(self, cause: str) -> QuorumsealError:

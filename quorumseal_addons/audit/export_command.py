@@ -237,8 +237,7 @@ def _find_statement(entry: Entry, position: int, history: LogHistory) -> Stateme
     with suppress(QuorumsealError):
         if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
             statement = read_statement(read_body(entry, Envelope).payload)
-            if any(
-                stored.position == position for stored in history.find(index_keys.statement(statement.digest))
-            ):
+            stored_entries = history.find(index_keys.statement(statement.digest))
+            if any(stored.position == position for stored in stored_entries):
                 return statement
     return None

@@ -53,9 +53,8 @@ def check_job(
         download=notes.download,
     )
     push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, params, at=at)
-    if (
-        push.person != request.on_behalf_of
-    ):  # Otherwise, the person who pushed could approve their own release.
+    # Without this check, the person who pushed could approve their own release.
+    if push.person != request.on_behalf_of:
         raise _error(f"The token belongs to {push.person}, but the request names {request.on_behalf_of}")
     # GitLab's token names the person who last ran the job, who may not be the person who pushed the tag.
     verb = "pushed" if job.forge == "github" else "ran the job for"

@@ -140,17 +140,13 @@ def _quorum(
         raise UserFacingError("usage.arguments", reason, "Check the product name.")
     roles = {requirement.role for requirement in rule.quorum}
     # A machine signer that can request a release does not count toward its quorum (C4).
-    eligible = [
-        signer
-        for signer in policy.signers
-        if signer.roles & roles and not (signer.machine and signer.roles & rule.requesters)
-    ]
+    with_role = (signer for signer in policy.signers if signer.roles & roles)
+    eligible = [signer for signer in with_role if not (signer.machine and signer.roles & rule.requesters)]
     listed = {
         signer.name: [load_key(key) for key in signer.keys if key.id not in blocked] for signer in eligible
     }
-    if unsupported := sorted(
-        name for name, keys in listed.items() if not all(key and key.is_plain for key in keys)
-    ):
+    unsupported = sorted(name for name in listed if not all(key and key.is_plain for key in listed[name]))
+    if unsupported:
         reason = f"Other tools cannot verify the security keys or passkeys of {names_text(unsupported)}"
         raise UserFacingError("export.not_countable", reason, "Add --release-key to require the release key.")
     keys = {name: tuple(filter(None, listed[name])) for name in sorted(listed) if listed[name]}

@@ -194,10 +194,8 @@ class RegistryExporter:
             for image, repository in self._configured_images(ceremony):
                 subjects = map(digest_text, image.subjects)
                 steps = [partial(remove_signatures, repository, digest) for digest in subjects]
-                steps += [
-                    partial(remove_attachments, repository, image.digest, kind)
-                    for kind in (BUNDLE, BUNDLE_TYPE)
-                ]
+                kinds = (BUNDLE, BUNDLE_TYPE)
+                steps += [partial(remove_attachments, repository, image.digest, kind) for kind in kinds]
                 for step in steps:
                     try:
                         step(marker)

@@ -249,9 +249,8 @@ class ChannelDispatcher:
     ) -> Iterator[Message]:
         organisation, phones = state.root.organisation, without_agent(state)
         reached = sorted(filter(self._channel.reaches, notification.to))
-        for names in self._channel.group(
-            [name for name in reached if _marks(notification, name)[1] not in sent]
-        ):
+        unsent = [name for name in reached if _marks(notification, name)[1] not in sent]
+        for names in self._channel.group(unsent):
             is_reminder = all(_marks(notification, name)[0] in sent for name in names)
             prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, name)[1] for name in names)

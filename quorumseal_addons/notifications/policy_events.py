@@ -104,11 +104,8 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
 def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterator[Notification]:
     """Each person gets one message about all of their interrupted requests, instead of one per request."""
     backlog = find_backlog(state, history, at=at)
-    for kind, ceremonies_by_person in (
-        ("resume", backlog.to_resume),
-        ("rerun-job", backlog.to_rerun),
-        ("renew", backlog.to_renew),
-    ):
+    backlog_by_kind = {"resume": backlog.to_resume, "rerun-job": backlog.to_rerun, "renew": backlog.to_renew}
+    for kind, ceremonies_by_person in backlog_by_kind.items():
         subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
         for name, ceremonies in ceremonies_by_person.items():
             newest = max(ceremonies, key=lambda ceremony: ceremony.chain[0].position)

@@ -16,11 +16,10 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
         from quorumseal_addons.notifications.settings import read_settings
 
         settings = read_settings(fields, host.settings_file.parent)
+    dispatchers = {name: ChannelDispatcher(host, settings, name) for name in settings.channels}
     threads = [
-        threading.Thread(
-            target=ChannelDispatcher(host, settings, name).follow, args=(stop,), name=name, daemon=True
-        )
-        for name in settings.channels
+        threading.Thread(target=dispatcher.follow, args=(stop,), name=name, daemon=True)
+        for name, dispatcher in dispatchers.items()
     ]
     for thread in threads:
         thread.start()

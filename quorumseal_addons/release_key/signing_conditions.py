@@ -44,9 +44,8 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         raise UserFacingError("release_key.product", reason, next_step, command="quorumseal policy show")
     if request.action is not Action.RELEASE:
         reason = f"{release} is not fully approved, and a release key's signature never expires"
-        raise UserFacingError(
-            "release_key.provisional", reason, "Request the regular approvals for the release first."
-        )
+        next_step = "Request the regular approvals for the release first."
+        raise UserFacingError("release_key.provisional", reason, next_step)
     try:
         for notes in (settings_of(newest), settings_of(ceremony.policy), request_notes(request)):
             require_readable(notes)

@@ -72,10 +72,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Options) -> int:
-    approval_options, arguments = (
-        ApprovalOptions.of(options),
-        [*filter(None, [options.release]), *options.files],
-    )
+    approval_options = ApprovalOptions.of(options)
+    arguments = [*filter(None, [options.release]), *options.files]
     if options.reapprove and options.request is not None:
         reason = "--reapprove cannot be combined with --request, because it applies to all affected requests"
         raise UserFacingError("usage.arguments", reason, "Omit one of the two options.")

@@ -88,10 +88,8 @@ def _order_releases(context: CommandContext, product: str | None, count: int) ->
             ceremony_state.deadline,
         )
     )
-    releases = [
-        *(ReleaseId.of(state.request) for state in waiting),
-        *(ReleaseId(*release[1:]) for release in newest),
-    ]
+    releases = [ReleaseId.of(state.request) for state in waiting]
+    releases += [ReleaseId(*release[1:]) for release in newest]
     return list(dict.fromkeys(releases))
 
 
@@ -135,11 +133,9 @@ def _draw(
     elif awaiting is None:
         screen.command("To see the details of a release:", context.command(f"show {release.argument}"))
     else:
-        which = (
-            f" {request_option(context.agent.state.open_ceremonies[awaiting].request)}"
-            if len(still_open) > 1
-            else ""
-        )
+        which = ""
+        if len(still_open) > 1:
+            which = f" {request_option(context.agent.state.open_ceremonies[awaiting].request)}"
         label = "To review it:" if len(records) == 1 else "To review the first one:"
         screen.command(label, context.command(f"review {release.argument}{which}"))
 

@@ -69,10 +69,8 @@ def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: boo
 def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> None:
     root, policy = preview_first_policy(config, at=now())
     check_expiry(policy, now())
-    lines, warnings = (
-        describe_policy(root, policy, with_keys=False),
-        notice_texts(find_warnings(root, policy, at=now())),
-    )
+    lines = describe_policy(root, policy, with_keys=False)
+    warnings = notice_texts(find_warnings(root, policy, at=now()))
     if as_json:
         print_json({"done": True, "description": lines, "warnings": warnings})
         return

@@ -109,11 +109,8 @@ def run(options: Options) -> int:
         state = agent.sync_if_possible()
         proposals.check_may_propose(agent)
         config = policy_config_of(state.root, state.policy)
-        edited = (
-            _edit(agent, config)
-            if options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
-            else None
-        )
+        has_no_edits = options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
+        edited = _edit(agent, config) if has_no_edits else None
         file = edited or options.file
         try:
             config = config if file is None else read_policy_file(file)

@@ -189,9 +189,8 @@ def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bo
 
 
 def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
-    product = min(
-        product for rule in state.policy.rules if rule.action is Action.RELEASE for product in rule.products
-    )
+    release_rules = (rule for rule in state.policy.rules if rule.action is Action.RELEASE)
+    product = min(product for rule in release_rules for product in rule.products)
     organization, name = state.root.organisation, agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     screen.line()

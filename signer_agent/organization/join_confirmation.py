@@ -156,9 +156,8 @@ class JoinConfirmation:
         organisation, first_root = self._agent.settings.organisation, state.signed.root_digests[0]
         if state.root.organisation != organisation:
             reason = f"This coordinator serves the log of {state.root.organisation}, not of {organisation}"
-            raise UserFacingError(
-                "join.other", reason, "Ask the coordinator's operator for a new invitation."
-            )
+            next_step = "Ask the coordinator's operator for a new invitation."
+            raise UserFacingError("join.other", reason, next_step)
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_existing(state)
         elif self._code is not None:

@@ -264,9 +264,8 @@ def _draw_interrupted(agent: Agent, screen: Screen) -> None:
         screen.say(Severity.WAITING, f"{count} can be resumed without a second review.")
         if any(map(is_from_job, resumable)):
             screen.add("The coordinator automatically resumes the requests that CI jobs made.")
-        if requesters := sorted(
-            {ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)}
-        ):
+        requesters = sorted({ceremony.request.signer for ceremony in resumable if not is_from_job(ceremony)})
+        if requesters:
             screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
         if any(ceremony_state.decisions for ceremony_state in resumable):
             screen.command("Then ask everyone who had approved to run:", "quorumseal approve --reapprove")

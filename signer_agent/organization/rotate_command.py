@@ -90,11 +90,8 @@ def _make_key(agent: Agent, current: Key, *, is_spare: bool, no_passphrase: bool
 
 def _enroll(agent: Agent, chosen: ChosenKey, current: Key, *, is_spare: bool) -> None:
     settings, source = agent.settings, chosen.source
-    keys = [
-        agent.open_signing_key(),
-        chosen.made or unlock_key(source, settings.passphrase_file),
-        agent.agent_key,
-    ]
+    current_key = agent.open_signing_key()
+    keys = [current_key, chosen.made or unlock_key(source, settings.passphrase_file), agent.agent_key]
     enrollment = Enrollment(
         organisation=settings.organisation,
         name=settings.name,

@@ -178,10 +178,8 @@ def _choose(agent: Agent, sound: list[Proposal], context: PolicyContext) -> Prop
 def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
     found = [proposal for proposal in proposed if proposals.name_of(proposal) == name]
     if not found:
-        reason, command = (
-            f"There is no open proposal named {shell_quote(name)}",
-            agent.home.command("policy show"),
-        )
+        reason = f"There is no open proposal named {shell_quote(name)}"
+        command = agent.home.command("policy show")
         raise UserFacingError("proposal.unknown", reason, "To list the open proposals, run:", command=command)
     return found[0]
 

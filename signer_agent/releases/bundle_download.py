@@ -103,11 +103,8 @@ def _is_in_effect(outcome: Outcome) -> bool:
 
 def _check_bundle(agent: Agent, bundle: bytes, ceremony: CeremonyState, status: VerifiedStatus) -> None:
     request = ceremony.request
-    files = tuple(
-        ArtifactFile(path=subject.name, sha256=subject.digest.sha256)
-        for subject in request.artifacts
-        if not subject.uri
-    )
+    subjects = (subject for subject in request.artifacts if not subject.uri)
+    files = tuple(ArtifactFile(path=subject.name, sha256=subject.digest.sha256) for subject in subjects)
     inputs = VerificationInput(
         files=files,
         needs_files=False,

@@ -65,11 +65,8 @@ class CommandContext:
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
         self._typed: tuple[str, ...] = options.typed
         self._out: str | None = options.out
-        transfers = "".join(
-            f" {option} {shell_quote(path)}"
-            for option, path in (("--from", options.source), ("--out", self._out))
-            if path
-        )
+        paths = {"--from": options.source, "--out": self._out}
+        transfers = "".join(f" {option} {shell_quote(path)}" for option, path in paths.items() if path)
         self.viewer = Viewer(name=self.name, options=agent.home.option + transfers)
 
     @property

@@ -83,9 +83,8 @@ def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRec
             seconds = 0
         else:
             record = context.record(release)
-            is_open = record.verdict.state is ReleaseState.APPROVED or any(
-                request.is_open for request in record.requests
-            )
+            has_open_request = any(request.is_open for request in record.requests)
+            is_open = record.verdict.state is ReleaseState.APPROVED or has_open_request
             if not is_open or time.monotonic() >= end:
                 return record
             if not has_shown_status and not context.as_json and sys.stdout.isatty():

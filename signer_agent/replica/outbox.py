@@ -98,11 +98,8 @@ class Outbox:
         """Discard lost rejections of other requests whose files the signer has now knowingly approved."""
         for item in self.lost_rejections(request):
             rejected = _find_rejected(item.statement, self._replica)
-            if (
-                rejected
-                and rejected.request.digest != request.digest
-                and _has_all_files(request, rejected.request)
-            ):
+            earlier = rejected.request if rejected else None
+            if earlier and earlier.digest != request.digest and _has_all_files(request, earlier):
                 self._forget(item)
 
     def send(self, item: OutboxItem, transport: Transport) -> None:
@@ -201,11 +198,7 @@ class Outbox:
             self._forget(item)  # The log now warns every later approver.
         elif any(candidate.ending is None for candidate in unaware):
             self._warn(f"{lost}, and the same files were requested again. Reject the open request too.")
-        elif (
-            ceremonies[-1] is of_version[-1]
-            and ceremonies[-1].is_interrupted
-            and at < ceremonies[-1].request.expires
-        ):
+        elif (last := ceremonies[-1]) is of_version[-1] and last.is_interrupted and at < last.request.expires:
             self._warn(f"{lost}. If the request is resumed, reject it again.")
         else:
             is_dormant = True

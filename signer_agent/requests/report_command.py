@@ -35,16 +35,10 @@ def run(options: Options) -> int:
     release, text = options.release, attach(options.reason.encode())
     with open_context(options) as context:
         ceremonies = context.ceremonies(release)
-        emergencies = [
-            ceremony
-            for ceremony in ceremonies
-            if ceremony.is_committed and ceremony.request.action is Action.BREAK_GLASS
-        ]
-        ceremony = (
-            select_by_prefix(ceremonies, options.request)
-            if options.request
-            else (emergencies or ceremonies)[-1]
-        )
+        committed = (ceremony for ceremony in ceremonies if ceremony.is_committed)
+        emergencies = [ceremony for ceremony in committed if ceremony.request.action is Action.BREAK_GLASS]
+        preferred = emergencies or ceremonies
+        ceremony = select_by_prefix(ceremonies, options.request) if options.request else preferred[-1]
         own = context.agent.attachments(
             {report.text for report in ceremony.declarations(Report) if report.signer == context.name}
         )

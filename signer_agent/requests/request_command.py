@@ -216,11 +216,8 @@ def _find_earlier_request(context: CommandContext, release: ReleaseId) -> Ceremo
     A request that a machine signer made on this person's behalf does not count as their own, because a
     compromised machine signer could claim to act for anyone.
     """
-    ceremonies = [
-        ceremony
-        for ceremony in ceremonies_of(context.agent.history, *release)
-        if ceremony.request.action.releases
-    ]
+    of_version = ceremonies_of(context.agent.history, *release)
+    ceremonies = [ceremony for ceremony in of_version if ceremony.request.action.releases]
     approved = [ceremony for ceremony in ceremonies if ceremony.is_committed]
     if known := approved or [ceremony for ceremony in ceremonies if ceremony.request.signer == context.name]:
         return known[-1]

@@ -208,7 +208,5 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     yield "Requires", _quorum_text(rule) + veto
     yield "Deadline", time_text(notes.deadline)
     if settings:
-        yield (
-            "Follow-up",
-            f"An incident report must be submitted within {duration_text(settings.report_within)}",
-        )
+        time_limit = duration_text(settings.report_within)
+        yield "Follow-up", f"An incident report must be submitted within {time_limit}"

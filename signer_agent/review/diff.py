@@ -27,10 +27,8 @@ def show_release_diff(
     if review.job_error:  # Drawing a diff would download and parse the previous release.
         raise review.job_error
     stream = sys.stderr if context.as_json else sys.stdout
-    style, form = (
-        detect_output_style(stream, os.environ),
-        DiffFormat.from_options(as_page=as_page, as_json=as_json),
-    )
+    style = detect_output_style(stream, os.environ)
+    form = DiffFormat.from_options(as_page=as_page, as_json=as_json)
     with private_directory() as directory:
         try:
             inputs = build_inspection_input(

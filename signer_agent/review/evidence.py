@@ -65,11 +65,7 @@ def read_evidence(agent: Agent, ceremony: CeremonyState) -> dict[str, bytes]:
     uses = Counter(evidence.name for evidence in listed)
     named = [evidence for evidence in listed[:MAX_EVIDENCE_FILES] if uses[evidence.name] == 1]
     found = agent.attachments({evidence.attachment for evidence in named})
-    return {
-        evidence.name: found[evidence.attachment].content
-        for evidence in named
-        if evidence.attachment in found
-    }
+    return {file.name: found[file.attachment].content for file in named if file.attachment in found}
 
 
 def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:

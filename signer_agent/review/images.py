@@ -66,10 +66,8 @@ def describe_requested_images(
         ImageQuery(address=image.address, name=image.name, before=before.get(image.name), fetch=fetch)
         for image in images
     ]
-    return tuple(
-        ResolvedImage(requested=image, described=described)
-        for image, described in zip(images, describe(wanted), strict=True)
-    )
+    pairs = zip(images, describe(wanted), strict=True)
+    return tuple(ResolvedImage(requested=image, described=described) for image, described in pairs)
 
 
 def findings_from_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:

@@ -110,12 +110,8 @@ def find_other_signers_warnings(
 
     This turns those warnings into local ones, so that a script that uses ``--yes`` cannot ignore them.
     """
-    known = {
-        (finding.code, severity)
-        for finding in own
-        if finding.is_warning
-        for severity in (finding.mark, Severity.WARNING)
-    }
+    warnings = (finding for finding in own if finding.is_warning)
+    known = {(warning.code, level) for warning in warnings for level in (warning.mark, Severity.WARNING)}
     theirs = [
         (decision.decision.signer, finding)
         for decision in ceremony.decisions
@@ -129,22 +125,16 @@ def find_other_signers_warnings(
             MISSING_FINDINGS.code, f"The findings of {names_text(unknown)} were erased or withheld"
         )
     if theirs := [(name, finding) for name, finding in theirs if finding is not MISSING_FINDINGS]:
-        severity = (
-            Severity.CRITICAL
-            if any(finding.mark is Severity.CRITICAL for _, finding in theirs)
-            else Severity.WARNING
-        )
+        is_critical = any(finding.mark is Severity.CRITICAL for _, finding in theirs)
+        severity = Severity.CRITICAL if is_critical else Severity.WARNING
         who, codes = sorted({name for name, _ in theirs}), sorted({finding.code for _, finding in theirs})
         says = f"{names_text(who)} reported warnings that this review did not find"
         yield Finding(code=COLLEAGUE_WARNED, mark=severity, says=says, quotes=(", ".join(codes),))
 
 
 def _find_other_requests(request: Request, ceremonies: Iterable[CeremonyState]) -> Iterator[Finding]:
-    others = [
-        ceremony
-        for ceremony in ceremonies
-        if ceremony.request.action.releases and ceremony.request.digest != request.digest
-    ]
+    releases = (ceremony for ceremony in ceremonies if ceremony.request.action.releases)
+    others = [ceremony for ceremony in releases if ceremony.request.digest != request.digest]
     rejecting: set[str] = set()
     for ceremony in others:
         # After a regular release is approved, earlier rejections no longer matter: a full quorum saw them.
@@ -199,11 +189,8 @@ def _find_affected_releases(request: Request, context: RequestContext) -> Iterat
     A revocation applies to its files in every version. An attacker could therefore disable the newest
     release by listing its files in a harmless-looking revocation of an old version.
     """
-    released = [
-        ceremony.request
-        for ceremony in context.ceremonies
-        if ceremony.is_committed and ceremony.request.action.releases
-    ]
+    committed = (ceremony.request for ceremony in context.ceremonies if ceremony.is_committed)
+    released = [earlier for earlier in committed if earlier.action.releases]
     if not released:
         yield _warning("never-released", f"{request.product} {request.version} was never released")
     own = {artifact.digest for release in released for artifact in release.artifacts}

@@ -57,11 +57,8 @@ class AutoApprover:
         if name in agent.state.policy.persons:
             agent.warn(f"approve_matching is ignored: {name} is a person and must review what they sign.")
             return
-        self._retries = {
-            request: retry
-            for request, retry in self._retries.items()
-            if request in agent.state.open_ceremonies
-        }
+        still_open = agent.state.open_ceremonies
+        self._retries = {request: retry for request, retry in self._retries.items() if request in still_open}
         for request in [*agent.state.open_ceremonies]:
             ceremony = agent.state.open_ceremonies.get(request)
             due, pause, last_reason = self._retries.get(request, (0, 0, ""))

@@ -114,11 +114,9 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
         "Neither reapproved nor revoked": invalid,
     }
     reason, last_good = audit.text(incident.reason), _find_last_good(incident, audit)
-    counts = (
-        f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
-        if last_good
-        else "None of the key's signatures are valid"
-    )
+    counts = "None of the key's signatures are valid"
+    if last_good:
+        counts = f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
     return AuditRow(
         at=at,
         mark=Severity.CRITICAL

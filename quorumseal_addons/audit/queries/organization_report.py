@@ -129,10 +129,8 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):
             continue
-        old_commits, new_commits = (
-            {outcome.commit for outcome in read_body(log.entry, PolicyEntryBody).inherited}
-            for log in (old, new)
-        )
+        old_commits = {outcome.commit for outcome in read_body(old.entry, PolicyEntryBody).inherited}
+        new_commits = {outcome.commit for outcome in read_body(new.entry, PolicyEntryBody).inherited}
         known, dropped = set[str](), list[str]()
         for logged in audit.store.scan(index_keys.COMMITS):
             if logged.position < new.position:

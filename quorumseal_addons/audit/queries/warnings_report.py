@@ -32,11 +32,8 @@ def list_warnings(audit: AuditContext) -> Iterator[AuditRow]:
         shown, unknown = _read_findings(approvals, attached)
         if not (seen := [shared for shared in shown if shared.finding.is_warning]) and not unknown:
             continue  # Only a signer who rejected the request saw a warning.
-        reasons = [
-            (decision.decision.signer, text)
-            for decision in approvals
-            if (text := attached.reason(decision.decision))
-        ]
+        decisions = (approval.decision for approval in approvals)
+        reasons = [(decision.signer, text) for decision in decisions if (text := attached.reason(decision))]
         who = {name for shared in seen for name in shared.signed_by}
         silent = sorted(who - {name for name, _ in reasons})
         quoted_reasons = tuple(dict.fromkeys(f"{name}: {text}" for name, text in reasons))

@@ -247,11 +247,8 @@ except in Debian, where it is in parentheses."""
 def _find_new_packages(both: _Comparison) -> Iterator[Finding]:
     old, new = find_dependencies(both.old), find_dependencies(both.new)
     known = set(_list_dependencies(both.old))
-    from_url = {
-        name: version
-        for name, version in _list_dependencies(both.new)
-        if _ADDRESS.match(version) and (name, version) not in known
-    }
+    unknown = (dependency for dependency in _list_dependencies(both.new) if dependency not in known)
+    from_url = {name: version for name, version in unknown if _ADDRESS.match(version)}
     shown = {name: f"{name} {version}".strip() for name, version in (new | from_url).items()}
     scopes = {name.partition("/")[0] for name in npm.find_platform_packages(both.old)}
     parts = {name for name in npm.find_platform_packages(both.new) if name.partition("/")[0] in scopes}

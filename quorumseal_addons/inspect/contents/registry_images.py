@@ -232,9 +232,7 @@ def _compare_with_baseline(
 
 def _compare_settings(old: Platform | None, new: Platform, until: float) -> list[Finding]:
     """Return the warnings that follow from the images' settings alone, if the layers are unavailable."""
-    before, now = (
-        Inventory(format=ArchiveFormat.IMAGE, settings=platform.configuration.settings)
-        for platform in (old or new, new)
-    )
+    before = Inventory(format=ArchiveFormat.IMAGE, settings=(old or new).configuration.settings)
+    now = Inventory(format=ArchiveFormat.IMAGE, settings=new.configuration.settings)
     changes = compare_inventories(before if old else None, now, until=until)
     return [change for change in changes if change.is_warning]

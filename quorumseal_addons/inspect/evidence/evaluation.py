@@ -59,9 +59,8 @@ def evaluate_evidence(inputs: InspectionInput, *, until: float) -> EvidenceEvalu
         from quorumseal_addons.inspect.evidence.provenance import evaluate_provenance
 
         findings.append(evaluate_provenance(inputs, signed, artifacts, until=until))
-        if findings[-1].mark is Severity.PROVED and all(
-            finding.code != _UNREADABLE.code for finding in findings
-        ):
+        are_all_readable = all(finding.code != _UNREADABLE.code for finding in findings)
+        if findings[-1].mark is Severity.PROVED and are_all_readable:
             passed.add(PROVENANCE)
     elif PROVENANCE in inputs.checks:
         findings.append(warning("provenance-missing", "No signed build provenance is attached"))

@@ -281,11 +281,8 @@ def check_is_no_image(stream: BoundedStream, collector: FileCollector) -> None:
     has_blobs = any(name.partition("/")[0] == "blobs" for name in names)
     has_layout = "oci-layout" in names or ("index.json" in names and has_blobs)
     has_oldest_format = "repositories" in names or any(map(_OLDEST_FORMAT.fullmatch, names))
-    if (
-        has_layout
-        or has_oldest_format
-        or ("manifest.json" in names and _has_docker_manifest(stream, collector))
-    ):
+    has_known_layout = has_layout or has_oldest_format
+    if has_known_layout or ("manifest.json" in names and _has_docker_manifest(stream, collector)):
         raise UnreadableArtifactError("runtimes can load an image from the file, but its layout is unusual")
 
 

@@ -137,10 +137,8 @@ def copy_observations(source: FileCollector, target: FileCollector) -> None:
 def _list_removed(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str]:
     """Return the lower layers' paths that the layer deletes, or whose directory it replaces with a file."""
     emptied = {*layer.whiteouts, *layer.opaque_directories, *layer.collector.files}
-    is_emptied = {
-        directory: not emptied.isdisjoint([directory, *_list_parents(directory)])
-        for directory in {*map(dirname, files)}
-    }
+    directories = {*map(dirname, files)}
+    is_emptied = {path: not emptied.isdisjoint([path, *_list_parents(path)]) for path in directories}
     return [name for name in files if name in layer.whiteouts or is_emptied[dirname(name)]]
 
 

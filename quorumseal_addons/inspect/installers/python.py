@@ -82,12 +82,9 @@ def _entry_points(inventory: Inventory) -> Iterator[tuple[str, str, str]]:
 
 def find_dependencies(inventory: Inventory) -> dict[str, str]:
     """Return the runtime and build dependencies that pip downloads, each with its version or URL."""
-    lines = [
-        line
-        for name, text in inventory.texts.items()
-        if _METADATA.fullmatch(name)
-        for line in _REQUIRES.findall(_LINE_END.sub("\n", text).partition("\n\n")[0])
-    ]
+    metadata_texts = (text for name, text in inventory.texts.items() if _METADATA.fullmatch(name))
+    headers = (_LINE_END.sub("\n", text).partition("\n\n")[0] for text in metadata_texts)
+    lines = [line for header in headers for line in _REQUIRES.findall(header)]
     project = _read_project(inventory)  # pip gets dependencies from the build, even if there is a PKG-INFO.
     for value in (
         as_object(project.get("build-system")).get("requires"),

@@ -173,9 +173,8 @@ def run_script(script: Path, argument: str, name: str, request: Request, log: IO
         if code := child.wait(MAX_SECONDS):
             raise script_failure(f"failed with exit code {code} for {quote_untrusted_name(name)}")
     except TimeoutExpired:
-        raise script_failure(
-            f"took over {MAX_SECONDS:.0f} seconds for {quote_untrusted_name(name)}"
-        ) from None
+        problem = f"took over {MAX_SECONDS:.0f} seconds for {quote_untrusted_name(name)}"
+        raise script_failure(problem) from None
     finally:
         # Kill any remaining child processes, so that nothing continues to sign or to modify the files.
         with suppress(ProcessLookupError, PermissionError):

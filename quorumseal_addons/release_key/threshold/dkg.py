@@ -126,10 +126,8 @@ class ThresholdKey(JsonObject):
 
     def __post_init__(self) -> None:
         expected = [(dealer.name, self.plan.needed, len(self.plan.holders)) for dealer in self.plan.dealers]
-        if expected != [
-            (contribution.dealer, len(contribution.commitments), len(contribution.shares))
-            for contribution in self.dealings
-        ]:
+        found = [(dealing.dealer, len(dealing.commitments), len(dealing.shares)) for dealing in self.dealings]
+        if found != expected:
             raise ThresholdKeyError("the DKG contributions do not match the DKG parameters")
 
     @property
@@ -294,9 +292,7 @@ def find_dishonest_dealers(record: ThresholdKey, name: str, agent: Ed25519Privat
 
 def open_share(record: ThresholdKey, name: str, agent: Ed25519PrivateKey) -> bytes:
     """Decrypt and return a holder's secret key share, which is never stored in unencrypted form."""
-    return add_scalars(
-        _decrypt_share(record.plan, contribution, name, agent) for contribution in record.dealings
-    )
+    return add_scalars(_decrypt_share(record.plan, dealing, name, agent) for dealing in record.dealings)
 
 
 def _decrypt_share(
