@@ -6,10 +6,10 @@ To verify a release from a Python program, call ``quorumseal.verify()`` and catc
 
 The subpackages form layers. At the bottom, ``proofs`` implements strict JSON, signatures, and transparency
 log proofs. ``kernel`` uses them to verify a release offline, ``rules`` decides which entries the log may
-contain, and ``record`` summarizes the history of a release. These four packages do no input or output. The
-layers above them add policy changes (``governance``), private keys (``keys``), the gRPC protocol (``wire``),
-file and HTTP access (``system`` and ``artifacts``), and the command line (``terminal``, ``cli``, and
-``consumer``). CONTRIBUTING.md describes every directory.
+contain, and ``record`` summarizes the history of a release. ``proofs``, ``kernel``, ``rules``, and ``record``
+do no input or output. The layers above them add policy changes (``governance``), private keys (``keys``), the
+gRPC protocol (``wire``), file and HTTP access (``system`` and ``artifacts``), and the command line
+(``terminal``, ``cli``, and ``consumer``). CONTRIBUTING.md describes every directory.
 """
 
 import sys

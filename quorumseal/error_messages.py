@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The messages that explain error codes to the members of an organization.
 
-The rules and the coordinator report an error only as a code and some facts. This module turns those into a
-reason, a next step, and often a command to paste. Because the wording always comes from the computer that
-displays it, a malicious coordinator cannot put its own instructions on a signer's screen.
+The rules and the coordinator report an error only as a code and some facts. This module turns the code and
+facts into a reason, a next step, and often a command to paste. Because the wording always comes from the
+computer that displays it, a malicious coordinator cannot put its own instructions on a signer's screen.
 
 ``quorumseal.consumer.error_messages`` has separate messages for people who only verify releases.
 """

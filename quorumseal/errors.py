@@ -2,8 +2,8 @@
 """The exception classes and exit codes that all parts of Quorumseal share.
 
 Every error has a stable code, such as ``release.revoked``, that programs can rely on. Low-level code raises
-``QuorumsealError`` with a code and named details, called facts, and the presentation layer turns those into
-sentences. Code that already knows what to tell the user raises ``UserFacingError``.
+``QuorumsealError`` with a code and named details, called facts, and the presentation layer turns the code and
+facts into sentences. Code that already knows what to tell the user raises ``UserFacingError``.
 """
 
 from collections.abc import Mapping

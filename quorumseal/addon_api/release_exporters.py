@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Publishes an add-on's files for each valid release, and withdraws them when it becomes invalid (D5).
+"""Publishes an add-on's files for each valid release, and withdraws them when it becomes invalid.
 
 The files are meant for standard tools such as GPG, which cannot check whether Quorumseal has revoked a
 release. For that reason, nothing is published for a break-glass release, whose approval expires, and all

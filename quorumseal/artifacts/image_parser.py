@@ -37,7 +37,10 @@ LAYER_COMPRESSIONS: Final = {
 }
 """The media types that every runtime unpacks, and the compression that each one declares."""
 ARTIFACT_TYPE: Final = "Artifact type"
-"""The name of a setting that only non-image OCI artifacts, such as Helm charts, have. These cannot be run."""
+"""The name of a setting that only non-image OCI artifacts, such as Helm charts, have.
+
+Non-image artifacts cannot be run.
+"""
 MAX_MANIFEST_BYTES: Final = 4 << 20
 """The size limit for a manifest, a configuration, or an attachment. Registries reject larger manifests."""
 MAX_PLATFORMS: Final = 64

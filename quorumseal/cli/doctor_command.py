@@ -29,7 +29,7 @@ health check for a running coordinator. Warnings alone give exit code 0."""
 
 
 class _Program(Frozen, kw_only=False):
-    """A program that ``doctor`` can check, and the information needed to find its directory."""
+    """The agent or the coordinator, and how ``doctor`` finds the directory with its settings and data."""
 
     name: str
     module: str

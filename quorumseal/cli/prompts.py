@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Interactive prompts. They are written to standard error so that they do not corrupt ``--json`` output."""
+"""Interactive prompts, which are written to standard error so that they do not corrupt ``--json`` output."""
 
 import sys
 from argparse import ArgumentParser

@@ -122,7 +122,7 @@ def _get_status(path: str | None, trust: TrustFile) -> bytes:
 
 
 def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus, at: datetime) -> VerifiedStatus:
-    """Return the newer of two statuses (S4), which is the only one that will be saved.
+    """Return the newer of two statuses (specification rule S4), which is the only one that will be saved.
 
     Raises ``status.forgets`` if the newer status omits an active revocation that the older status contains.
     """

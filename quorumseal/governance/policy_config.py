@@ -40,7 +40,7 @@ class PolicyConfig(Frozen, kw_only=True):
     witness_threshold: int = 1
     rules: tuple[Rule, ...]
     release_keys: tuple[ReleaseKey, ...] = ()
-    """These are the only keys in ``policy.toml``, because no signer enrolls them with ``join``."""
+    """Release keys are the only keys in ``policy.toml``, because no signer enrolls them with ``join``."""
     settings: PolicySettings = PolicySettings()
     """Only the settings that ``policy.toml`` contains, which excludes agent keys and key share holders."""
     expires: datetime | None = None

@@ -29,7 +29,8 @@ def can_reach_quorum(rule: Rule, signers: Iterable[Signer]) -> bool:
 def can_approve(signer: Signer, rule: Rule) -> bool:
     """Return whether a signer's approval can count toward a rule's quorum.
 
-    A machine signer cannot approve a break-glass release, a hold, or an action that it may request (C4).
+    A machine signer cannot approve a break-glass release, a hold, or an action that it may request
+    (specification rule C4).
     """
     if signer.machine and (rule.action.is_temporary or signer.roles & rule.requesters):
         return False

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies that a ceremony is approved (C1 to C7), and derives the outcome of its commit."""
+"""Verifies that a ceremony is approved (specification rules C1 to C7), and derives its commit's outcome."""
 
 from collections.abc import Sequence
 from functools import reduce

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Matches a consumer's files to the artifacts of a request (A).
+"""Matches a consumer's files to the artifacts of a request (specification rule A).
 
 File names are checked as well as hashes. Otherwise, an attacker could rename one approved file to pass it off
 as another, or pass off an old release as a new release.

@@ -59,7 +59,7 @@ class Subject(JsonObject):
 
 
 NOTHING: Final = (Subject(name="nothing", digest=Sha256(sha256=bytes(32))),)
-"""The placeholder subjects of every signed document except the approval of a regular release (D).
+"""The placeholder subjects of every signed document but a regular release's approval (specification rule D).
 
 Standard tools such as cosign look only at a statement's subjects. No file has this hash, so those tools
 cannot mistake a request or a rejection for the approval of a file.
@@ -106,7 +106,7 @@ def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Seque
 
     Args:
         payload: An in-toto statement in canonical JSON.
-        subjects: The accepted document types, each mapped to the subjects that it must have (D).
+        subjects: The accepted document types, each mapped to its required subjects (specification rule D).
     """
     value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
     kind = next(

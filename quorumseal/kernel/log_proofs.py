@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies that witnesses saw a log entry, using only inclusion proofs and cosigned checkpoints (L)."""
+"""Verifies that witnesses saw a log entry (specification rule L).
+
+The verification uses only inclusion proofs and cosigned checkpoints.
+"""
 
 from collections.abc import Sequence, Set
 from datetime import datetime

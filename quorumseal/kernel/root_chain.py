@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies the chain of signatures from a pinned root to a policy (P1, P2), as in The Update Framework.
+"""Verifies the chain of signatures from a pinned root to a policy (specification rules P1 and P2).
+
+The chain of signatures works as in The Update Framework.
 
 Only digests and signatures are checked. The result does not depend on the log or on the current time.
 """

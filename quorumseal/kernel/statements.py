@@ -45,7 +45,7 @@ class Request(Statement, kw_only=True):
 
     @property
     def approval_subjects(self) -> tuple[Subject, ...]:
-        """The in-toto subjects that an approval of this request must have (D).
+        """The in-toto subjects that an approval of this request must have (specification rule D).
 
         Standard tools treat any statement that names a file as a permanent approval of that file, so only
         the approval of a regular release names the artifacts.
@@ -79,7 +79,7 @@ class Rejection(Decision, kw_only=True):
     """A signer's rejection of a request, which cannot be withdrawn.
 
     A requester's rejection cancels the request, and a rejection in a veto role vetoes it. Any other rejection
-    only prevents that signer's approvals from counting (C3).
+    only prevents that signer's approvals from counting (specification rule C3).
     """
 
     TYPE = "https://quorumseal.dev/rejection/v1"

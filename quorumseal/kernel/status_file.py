@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Verifies status files (S1 to S4), which tell a consumer about the newest policy and about revocations.
+"""Verifies status files (specification rules S1 to S4).
+
+A status file tells a consumer about the newest policy and about revocations.
 
 A status file lists the outcome of every committed ceremony, such as an approved release or a revocation.
 Witnesses rebuild that list of outcomes from the log and cosign a hash of the whole list, called its head, so
@@ -112,7 +114,7 @@ def open_status(data: bytes, trust: TrustFile) -> VerifiedStatus:
 
 
 def check_fresh(status: VerifiedStatus, trust: TrustFile, *, at: datetime) -> None:
-    """Check that a status is recent enough for the trust file, and is not dated in the future (S2).
+    """Check that a status is recent enough for the trust file, and not postdated (specification rule S2).
 
     The policy must not have expired either. Otherwise, former witnesses could keep an old status fresh
     forever.
@@ -125,7 +127,7 @@ def check_fresh(status: VerifiedStatus, trust: TrustFile, *, at: datetime) -> No
 
 
 def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
-    """Return the newest status, extended with the revocations of all the others (S4).
+    """Return the newest status, extended with the revocations of all the others (specification rule S4).
 
     Keeping all revocations means that no status file can make a consumer forget a revocation.
 

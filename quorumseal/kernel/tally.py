@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts a ceremony's decisions: whose approvals count, in which roles, and who is missing (C2 to C7)."""
+"""Counts a ceremony's decisions (specification rules C2 to C7).
+
+The result says whose approvals count, in which roles, and who is missing.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
@@ -14,7 +17,7 @@ from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
 
 MIN_NON_PASSKEY_APPROVERS: Final = 2
-"""The number of people who must approve with keys other than passkeys before any passkey counts (C6)."""
+"""How many people must approve with non-passkey keys before any passkey counts (specification rule C6)."""
 MAX_SEATS_IN_SMALL_QUORUM: Final = 2
 """In a quorum this small, one approver without a passkey is enough. Two would leave no seat for passkeys."""
 _EXTRA_APPROVER: Final = "a newcomer"
@@ -124,7 +127,7 @@ def check_approved(tally: Tally) -> None:
 
 
 def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
-    """Return whether the signer is allowed to make this request (C2).
+    """Return whether the signer is allowed to make this request (specification rule C2).
 
     A machine signer must act on behalf of a person, and only a person may waive checks or lift revocations.
     """
@@ -137,7 +140,7 @@ def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
 
 
 def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
-    """Return the machine signers whose approvals do not count (C4).
+    """Return the machine signers whose approvals do not count (specification rule C4).
 
     If a machine signer could both request and approve, whoever controls it could approve their own request.
     Temporary actions are for emergencies, and must be approved by people.
@@ -149,7 +152,7 @@ def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
 def _roles_of_approvals(
     ceremony: Ceremony, policy: Policy, rule: Rule, excluded: Set[str], void: Set[str]
 ) -> tuple[_Roles, _Roles]:
-    """Return the roles in which each signer approved (C5): first without passkeys, then with passkeys."""
+    """Return each signer's approving roles (specification rule C5): without passkeys, then with passkeys."""
     own: dict[str, set[str]] = defaultdict(set)
     by_passkey: dict[str, set[str]] = defaultdict(set)
     for decision in ceremony.decisions:
@@ -168,7 +171,7 @@ def _roles_of_approvals(
 
 
 def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule) -> _Roles:
-    """Add the passkey approvals that count to the approvals in ``own`` (C6).
+    """Add the passkey approvals that count to the approvals in ``own`` (specification rule C6).
 
     A compromised approval page can make a passkey sign anything. Passkeys therefore count only if enough
     people have also approved with keys on their own computers.

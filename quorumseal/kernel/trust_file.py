@@ -24,7 +24,10 @@ class TrustFile(Document, kw_only=True):
 
     @property
     def requires_status(self) -> bool:
-        """Whether a fresh status is required (S2). To verify offline, the caller removes ``status_url``."""
+        """Whether a fresh status is required (specification rule S2).
+
+        To verify offline, the caller removes ``status_url``.
+        """
         return self.status_required or self.status_url is not None
 
 

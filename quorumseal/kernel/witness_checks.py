@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checks that a witness runs on each log entry before it cosigns (W1 to W5).
+"""The checks that a witness runs on each log entry before it cosigns (specification rules W1 to W5).
 
 These rules cover what only a reader of the whole log can know: that a commit includes every decision that was
 logged in its ceremony, that a request is not reopened to escape a veto, and that a status entry reflects all
@@ -90,7 +90,7 @@ def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> Witnes
 
 
 def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessState:
-    """Check an entry's time and policy (W1), and add the entry to the Merkle tree."""
+    """Check an entry's time and policy (specification rule W1), and add the entry to the Merkle tree."""
     require(entry.at - MAX_CLOCK_SKEW <= at, "log.time")
     require(entry.policy == witness_state.policy.digest, "log.policy")
     tree, _ = witness_state.tree.extend([leaf_hash(entry.data)])
@@ -126,7 +126,10 @@ def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
 
 
 def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
-    """Start a new log (W5). The hash in the policy's ``seen`` field authenticates the inherited outcomes."""
+    """Start a new log (specification rule W5).
+
+    The hash in the policy's ``seen`` field authenticates the inherited outcomes.
+    """
     heads = heads_of(inherited)
     require(policy.seen == heads[-1], "log.outcomes")
     _check_good_until(policy, heads)
@@ -151,7 +154,10 @@ def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:
 
 
 def _apply_request(witness_state: WitnessState, entry: Entry) -> WitnessState:
-    """Open a ceremony (W3). A request can be opened only once, because reopening it would discard a veto."""
+    """Open a ceremony (specification rule W3).
+
+    A request can be opened only once, because reopening it would discard a veto.
+    """
     ceremony = open_ceremony(witness_state.policy, entry)
     request = ceremony.request
     require(request.digest not in witness_state.opened and entry.at < request.expires, "log.ceremony")
@@ -164,7 +170,7 @@ def _apply_request(witness_state: WitnessState, entry: Entry) -> WitnessState:
 
 
 def _continue_ceremony(witness_state: WitnessState, entry: Entry) -> WitnessState:
-    """Apply a decision, commit, or abort to an open ceremony (W3).
+    """Apply a decision, commit, or abort to an open ceremony (specification rule W3).
 
     An invalid commit is an error and is never skipped. Otherwise, a witness that could not verify the commit
     would end up with a different list of outcomes than the other witnesses.

@@ -305,7 +305,7 @@ def _steps_after_policy_change(
 
 
 def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:
-    """Return the named signers who are people and have an unblocked key other than a passkey (D1)."""
+    """Return the named signers who are people and have an unblocked key other than a passkey."""
     wanted = set(names)
     persons = (signer for signer in state.policy.signers if signer.name in wanted and not signer.machine)
     able = (

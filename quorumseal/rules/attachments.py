@@ -18,7 +18,7 @@ SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20
 """The limit on the total size of one statement's attachments."""
 MAX_TEXT_BYTES: Final = 256 << 10
-"""The size limit for an attachment other than evidence, such as a reason, a report, or findings."""
+"""The size limit for an attachment other than evidence, such as a reason, an incident report, or findings."""
 
 
 class Attachment(JsonObject):

@@ -75,7 +75,7 @@ def changes_publication(before: LogState, after: LogState) -> bool:
     """Return whether the published files may have to be updated after a change of state.
 
     A decision changes nothing that is published, and neither does a release that still lacks cosignatures. A
-    revocation or hold is published immediately, without waiting for witnesses (S3).
+    revocation or hold is published immediately, without waiting for witnesses (specification rule S3).
     """
     old, new = before.cosignatures, after.cosignatures
     if before.policy.digest != after.policy.digest or old.proving != new.proving:
@@ -134,7 +134,7 @@ def make_status(
 def _recent_ceremonies(
     status: StoredEntry, state: LogState, history: LogHistory, at: datetime
 ) -> Iterator[RecentCeremony]:
-    """Yield the revocations and active holds that were committed after a status entry (S3).
+    """Yield the revocations and active holds committed after a status entry (specification rule S3).
 
     Only ceremonies under the same policy as the status entry are included, because a verifier checks them
     against that policy.

@@ -2,7 +2,8 @@
 """The full record of a ceremony, and functions that load such records from the store.
 
 The kernel's ``Ceremony`` contains only a request and its decisions. ``CeremonyState`` adds what else the log
-says about the request: its extensions, reminders, and reports, how it ended, and who witnessed its commit.
+says about the request: its deadline extensions, reminders, and incident reports, how it ended, and who
+witnessed its commit.
 """
 
 from collections.abc import Mapping
@@ -52,7 +53,7 @@ class EndReason(StrEnum):
 
 
 class LoggedDeclaration(Frozen):
-    """An extension, reminder, or report, with the time at which it was logged."""
+    """A deadline extension, reminder, or incident report, with the time at which it was logged."""
 
     at: datetime
     declaration: Extension | Reminder | Report

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Verifies witnesses' cosignatures, and tracks which commit and status entries still need them.
 
-A cosignature is counted only if a bundle or status file that includes it would pass verification (V5, S1).
+A cosignature is counted only if a bundle or status file that includes it would pass verification
+(specification rules V5 and S1).
 """
 
 from datetime import datetime

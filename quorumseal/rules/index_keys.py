@@ -20,8 +20,8 @@ COSIGNATURES: Final = "cosignatures"
 def ceremony(request: str) -> str:
     """Return the key for all entries that affect the ceremony of the request with this digest.
 
-    These are the ceremony's own entries, its declarations, the cosignatures on its commit, and the policy
-    entry that interrupted it, if any.
+    The key covers the ceremony's own entries, its declarations, the cosignatures on its commit, and the
+    policy entry that interrupted it, if any.
     """
     return f"ceremony {request}"
 

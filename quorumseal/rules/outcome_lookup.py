@@ -77,7 +77,10 @@ def _load_outcome(commit: Entry, history: LogHistory) -> Outcome:
 
 
 def is_listed(ceremony: CeremonyState, inherited: InheritedOutcomes) -> bool:
-    """Return whether a commit is among the current outcomes (V3). A new log may not have inherited it."""
+    """Return whether a commit is among the current outcomes (specification rule V3).
+
+    A new log may not have inherited the commit.
+    """
     commit = ceremony.chain[-1]
     return commit.position > inherited.first or commit.entry.digest in inherited.places
 
@@ -85,7 +88,7 @@ def is_listed(ceremony: CeremonyState, inherited: InheritedOutcomes) -> bool:
 def is_covered_by_head(
     ceremony: CeremonyState, head: str, inherited: InheritedOutcomes, history: LogHistory
 ) -> bool:
-    """Return whether a commit comes at or before ``head`` in the list of outcomes (V4).
+    """Return whether a commit comes at or before ``head`` in the list of outcomes (specification rule V4).
 
     The commit must be in the list, which ``is_listed`` checks.
     """

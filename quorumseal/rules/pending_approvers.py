@@ -54,9 +54,9 @@ def invited_approvers(ceremony_state: CeremonyState, state: LogState) -> Mapping
 def approvers_to_notify(ceremony_state: CeremonyState, state: LogState) -> frozenset[str]:
     """Return the signers who should be notified now that a request is waiting for them.
 
-    A passkey approval counts only after enough people have approved with their agents (C6), so signers who
-    have only a passkey are left out until then. The exception is when no invited signer has an agent, because
-    an approval order that starts with passkey users would otherwise wait forever.
+    A passkey approval counts only after enough people have approved with their agents (specification rule
+    C6), so signers who have only a passkey are left out until then. The exception is when no invited signer
+    has an agent, because an approval order that starts with passkey users would otherwise wait forever.
     """
     policy, rule = ceremony_state.policy, ceremony_state.ceremony.rule
     invited = frozenset(name for names in invited_approvers(ceremony_state, state).values() for name in names)

@@ -92,7 +92,7 @@ def validity_of(
 def find_void_keys(
     ceremony: CeremonyState, revoked: Iterable[RevokedKey], state: LogState, history: LogHistory
 ) -> frozenset[str]:
-    """Return the IDs of the keys in ``revoked`` whose signatures do not count for a commit (V4)."""
+    """Return the key IDs in ``revoked`` whose signatures a commit cannot count (specification rule V4)."""
     if not is_listed(ceremony, state.inherited):
         return frozenset()
     return frozenset(
@@ -117,7 +117,7 @@ def needs_any_of(ceremony_state: CeremonyState, keys: frozenset[str]) -> bool:
 def applicable_revocations(
     request: Request, revocations: Iterable[Outcome], *, at: datetime
 ) -> tuple[Outcome, ...]:
-    """Return the revocations and active holds that apply to a request (V6).
+    """Return the revocations and active holds that apply to a request (specification rule V6).
 
     A revocation applies if it names the request's version or any of its artifacts' hashes, unless the request
     lifts that revocation.
@@ -145,7 +145,7 @@ def verify_whole_release(
     """Verify a bundle without the release's files, and return its commit.
 
     This is for callers that vouch for all artifacts of a release without having them. If a status is given,
-    the hash of every artifact in the request is checked against its revocations (V6).
+    the hash of every artifact in the request is checked against its revocations (specification rule V6).
     """
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
     commit = verify(bundle, trust, inputs, status=status, at=at).commit

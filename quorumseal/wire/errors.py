@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Serializes the errors that the coordinator returns to its callers.
 
-An error is sent as a code and a few facts (named values), and the client turns those into sentences. Because
-no free text is accepted, a compromised coordinator cannot display misleading instructions to a signer.
+An error is sent as a code and a few facts (named values), which the client turns into sentences. Because no
+free text is accepted, a compromised coordinator cannot display misleading instructions to a signer.
 """
 
 import re
