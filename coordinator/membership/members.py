@@ -47,11 +47,8 @@ class MemberDirectory:
                 listed[agent.name].add(agent.key.id)
         self.listed = {name: frozenset(keys) for name, keys in listed.items()}
         """The IDs of the signing keys and agent keys that the policy lists for each name."""
-        self.active_credentials = {
-            name: credential
-            for name, credential in snapshot.credentials.items()
-            if not self._has_ended(credential)
-        }
+        credentials = snapshot.credentials.items()
+        self.active_credentials = {name: entry for name, entry in credentials if not self._has_ended(entry)}
         self.enrollments = tuple(
             found for credential in self.active_credentials.values() if (found := credential.enrollment)
         )

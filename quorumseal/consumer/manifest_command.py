@@ -78,9 +78,8 @@ def read_manifest(path: str, trust: str | None, options: VerifyOptions) -> list[
         fields = FieldReader(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
-        entries = [
-            _read_entry(reader, directory_of(path), trust, options) for reader in fields.objects("artifacts")
-        ]
+        readers = fields.objects("artifacts")
+        entries = [_read_entry(reader, directory_of(path), trust, options) for reader in readers]
         fields.require_all_read()
         if not entries:
             raise FormatError("it has no entries")

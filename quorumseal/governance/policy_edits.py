@@ -207,11 +207,8 @@ def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
         name, key = context.owners[key_id]
         if name != RELEASE_KEY and not key.is_passkey:
             newest_stolen[name] = max(last_listed[key_id], newest_stolen.get(name, 0))
-    earlier = {
-        key_id
-        for key_id, (name, _) in context.owners.items()
-        if name in newest_stolen and last_listed[key_id] <= newest_stolen[name]
-    }
+    affected = ((key_id, name) for key_id, (name, _) in context.owners.items() if name in newest_stolen)
+    earlier = {key_id for key_id, name in affected if last_listed[key_id] <= newest_stolen[name]}
     return earlier - listed_keys(policy, context.state.root)
 
 

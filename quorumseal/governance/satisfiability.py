@@ -49,9 +49,8 @@ def requesters_needed_to_approve(rule: Rule, signers: Iterable[Signer]) -> list[
     """Return the people whose requests could never pass, because their own approval would be needed."""
     listed = list(signers)
     requesters = [] if rule.requester_counts else requesters_of(rule, listed)
-    return (
-        [name for name in indispensable_approvers(rule, listed) if name in requesters] if requesters else []
-    )
+    indispensable = indispensable_approvers(rule, listed) if requesters else ()
+    return [name for name in indispensable if name in requesters]
 
 
 def indispensable_approvers(rule: Rule, signers: Iterable[Signer]) -> list[str]:

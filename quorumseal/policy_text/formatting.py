@@ -203,12 +203,11 @@ def ci_text(item: TrustedCiJob | CiAccount) -> str:
 
 
 def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:
-    return all_of(
-        {
-            key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
-            for key, *rest in enrollments
-        }
-    )
+    descriptions = {
+        key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
+        for key, *rest in enrollments
+    }
+    return all_of(descriptions)
 
 
 _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {

@@ -164,11 +164,8 @@ def make_record(
     main = _choose_main(requests, validities)
     ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
     verdict = _make_verdict(main, ceremony_state, validity, at)
-    events = (
-        event
-        for request in requests
-        for event in events_of(by_digest[request.digest], request.kind, attached)
-    )
+    timelines = (events_of(by_digest[request.digest], request.kind, attached) for request in requests)
+    events = (event for timeline in timelines for event in timeline)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
     return ReleaseRecord(
         product=ceremony_state.request.product,

@@ -12,11 +12,8 @@ def write_cosign_script(requirement: SignatureRequirement) -> str:
     The whole script is one ``{ ... }`` group, so a truncated copy fails with a syntax error instead of
     exiting successfully.
     """
-    signer_checks = "".join(
-        f"check_signer {name} <<'KEY'\n{key.to_pem().decode()}KEY\n"
-        for name, keys in requirement.keys.items()
-        for key in keys
-    )
+    pems = ((name, key.to_pem().decode()) for name, keys in requirement.keys.items() for key in keys)
+    signer_checks = "".join(f"check_signer {name} <<'KEY'\n{pem}KEY\n" for name, pem in pems)
     group_checks = "".join(
         f"require {group.count} '{group.roles}' {' '.join(group.people)}\n" for group in requirement.groups
     )

@@ -168,9 +168,8 @@ def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen
         label = 'To continue, bring back the file from a colleague\'s "quorumseal fetch --log", and run:'
         screen.command(label, agent.home.command("join --from FILE --out FILE"))
     else:
-        screen.say(
-            Severity.WAITING, f"{agent.settings.organisation} is waiting for {confirmation.waits_for}."
-        )
+        waiting_text = f"{agent.settings.organisation} is waiting for {confirmation.waits_for}."
+        screen.say(Severity.WAITING, waiting_text)
         screen.command("To continue later:", agent.home.command("join"))
 
 

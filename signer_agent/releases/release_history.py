@@ -81,9 +81,8 @@ def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
     good = [history.find(index_keys.head(key.good_until), newest=1) for key in revoked]
     since = min(found[0].position if found else -1 for found in good)
     commits = [stored for stored in history.find(index_keys.COMMITS) if stored.position > since]
-    requests = (
-        read_payload(_request_payload(history, stored), Request) for stored in _with_progress(commits)
-    )
+    payloads = (_request_payload(history, stored) for stored in _with_progress(commits))
+    requests = (read_payload(payload, Request) for payload in payloads)
     invalidated = {release: find_invalidated(agent, release) for release in map(ReleaseId.of, requests)}
     return [ceremony for ceremony in invalidated.values() if ceremony is not None]
 

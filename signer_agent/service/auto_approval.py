@@ -85,9 +85,8 @@ def _is_for_machine(agent: Agent, ceremony: CeremonyState) -> bool:
     if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
         return False
     unarrived = (item.statement for item in agent.outbox.undelivered())
-    if any(
-        isinstance(statement, Decision) and statement.request == request.digest for statement in unarrived
-    ):
+    decisions = (statement for statement in unarrived if isinstance(statement, Decision))
+    if any(decision.request == request.digest for decision in decisions):
         return False
     others = ceremonies_of(agent.history, request.product, request.version)
     return not any(state.is_committed and state.request.action is Action.BREAK_GLASS for state in others)

@@ -62,9 +62,8 @@ def _exceptions(
     approvers, reason = names_text(signers_of(request)), (request.reason,) if request.reason else ()
     earlier = record.requests[: record.requests.index(request)]
     if request.action is Action.BREAK_GLASS:
-        is_due = any(
-            step.do is PendingAction.REPORT and step.request == request.digest for step in record.next
-        )
+        report_steps = (step for step in record.next if step.do is PendingAction.REPORT)
+        is_due = any(step.request == request.digest for step in report_steps)
         ratified = "not ratified" if record.verdict.break_glass else "later ratified"
         says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
         yield "Break-glass releases", Severity.WARNING, says, reason

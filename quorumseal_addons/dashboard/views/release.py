@@ -59,9 +59,8 @@ class ReleaseView:
     @property
     def warned(self) -> list[str]:
         """The names of the people who accepted a warning when they approved the main request."""
-        return sorted(
-            approval.who for role in self.main.seats for approval in role.signed if approval.despite
-        )
+        approvals = (approval for role in self.main.seats for approval in role.signed)
+        return sorted(approval.who for approval in approvals if approval.despite)
 
     def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
         """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""

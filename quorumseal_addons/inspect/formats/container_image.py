@@ -126,12 +126,8 @@ def _read_blob(chunks: Iterator[bytes], size: int, collector: FileCollector) -> 
     if find_compression(head) or _SKIPPABLE_ZSTD_FRAME.match(head):
         raise UnreadableArtifactError("a blob is compressed in a way that only some runtimes can decompress")
     if is_tar(head) or (head and not any(head)):  # Builders write empty layers, which are all zeros.
-        files = FileCollector(
-            ArchiveFormat.IMAGE,
-            collector.budget,
-            collector.sought,
-            with_git_digests=collector.with_git_digests,
-        )
+        sought, with_digests = collector.sought, collector.with_git_digests
+        files = FileCollector(ArchiveFormat.IMAGE, collector.budget, sought, with_git_digests=with_digests)
         layer = read_layer(inner, files)
     elif not compression and size <= image_parser.MAX_MANIFEST_BYTES:
         data = inner.read(size)

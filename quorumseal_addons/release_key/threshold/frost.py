@@ -143,9 +143,8 @@ class SigningRound(Frozen, kw_only=False):
 
     def binding_factor_input(self, number: int) -> bytes:
         """Return the bytes that are hashed to derive a participant's binding factor (section 4.4)."""
-        listed = b"".join(
-            write_scalar(signer) + self.commitments[signer] for signer in sorted(self.commitments)
-        )
+        signers = sorted(self.commitments)
+        listed = b"".join(write_scalar(signer) + self.commitments[signer] for signer in signers)
         message, commitments = _hash(_CONTEXT, b"msg", self.message), _hash(_CONTEXT, b"com", listed)
         return self.key + message + commitments + write_scalar(number)
 
