@@ -4,9 +4,9 @@
 This code runs on the computer of a requester, an approver, or a user who verifies a release. Artifacts never
 pass through the coordinator, which sees only their names and hashes.
 
-``digests`` expands the paths on a command line to files and hashes them. During a review, ``finder`` locates
-the approver's own copies of the requested artifacts, and ``downloads`` fetches missing ones from the URL that
-the requester provided. ``finder`` also detects a container image manifest that is disguised as an ordinary
-file. ``image_parser`` parses container image metadata for all add-ons and raises the error in
+``digests`` expands the paths on a command line to files and hashes them. During a review, ``local_copies``
+locates the approver's own copies of the requested artifacts, and ``downloads`` fetches missing ones from the
+URL that the requester provided. ``local_copies`` also detects a container image manifest that is disguised as
+an ordinary file. ``image_parser`` parses container image metadata for all add-ons and raises the error in
 ``image_errors``. ``sidecars`` writes the extra files that add-ons publish next to a bundle.
 """

@@ -17,7 +17,7 @@ from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address
 from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
-from quorumseal.artifacts.finder import HashedFile
+from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.kernel.documents import Subject
 from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
 from quorumseal.terminal.screen import Progress

@@ -9,7 +9,7 @@ A verification starts in ``trust_context``, which loads the consumer's trust fil
 files (signed lists of approved and revoked releases). ``verification`` then hashes the files, asks
 ``bundle_discovery`` which bundles to try, and passes each bundle to the kernel. ``verified_screen`` presents
 a successful result, and ``error_messages`` turns the kernel's error codes into sentences.
-``manifest_command`` repeats the process for a list of files.
+``verify_manifest`` repeats the process for a list of files.
 
 The modules whose names end in ``_command`` define the command-line interface.
 """

@@ -106,7 +106,7 @@ def run(options: Options) -> int:
             reason = "--manifest cannot be combined with paths or --explain"
             next_step = "Remove those arguments. To verify more files, add them to the manifest."
             raise UserFacingError("usage.arguments", reason, next_step)
-        from quorumseal.consumer.manifest_command import run_manifest
+        from quorumseal.consumer.verify_manifest import run_manifest
 
         return run_manifest(
             options.manifest,

@@ -17,9 +17,9 @@ from typing import Final, TypeAlias
 
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import Owners
 from quorumseal.governance.key_share_holders import find_new_agents
 from quorumseal.governance.policy_config import administrators_of, witness_owner, witnesses_of
-from quorumseal.governance.policy_history import Owners
 from quorumseal.governance.proposal_builder import ROOT_ROLE
 from quorumseal.governance.report_types import PolicyChange, PolicyFact, change
 from quorumseal.kernel.policy import Action, Policy, Root, Rule

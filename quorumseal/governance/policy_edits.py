@@ -15,8 +15,8 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, field, replace
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import RELEASE_KEY, PolicyContext
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
-from quorumseal.governance.policy_history import RELEASE_KEY, PolicyContext
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_checks import check_confirmed_keys
 from quorumseal.governance.report_types import PolicyError, invalid

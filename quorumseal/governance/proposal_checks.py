@@ -14,11 +14,11 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.key_share_holders import check_holders
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_history import PolicyContext
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_review import sponsors_of
 from quorumseal.governance.report_types import unsafe

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from quorumseal.frozen import Frozen, replace
+from quorumseal.governance.key_and_release_history import UNKNOWN_OWNER, PolicyContext
 from quorumseal.governance.key_share_holders import find_holder_warnings
 from quorumseal.governance.policy_config import SignerThreshold
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_history import UNKNOWN_OWNER, PolicyContext
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.report_types import PolicyChange, PolicyNotice, notice

@@ -4,8 +4,8 @@
 from collections.abc import Iterator, Set
 from typing import TypeAlias
 
+from quorumseal.governance.key_and_release_history import Owners
 from quorumseal.governance.policy_config import EVERYONE, witnesses_of
-from quorumseal.governance.policy_history import Owners
 from quorumseal.governance.policy_warnings import irreplaceable_administrators
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer

@@ -7,7 +7,7 @@ about a release. The record is also the output of ``--json``, so its field names
 ``release_record.make_record`` builds the record from all requests for the version, including holds and
 revocations. It uses ``request_summary`` to summarize each request and its approvals, and ``timeline`` to list
 the events. ``finding_types`` defines the review results that approvers sign, and ``severity`` ranks them.
-``attachments`` reads the findings and free-form text that signed statements refer to by digest.
+``attachment_reader`` reads the findings and free-form text that signed statements refer to by digest.
 
 This package only collects facts. ``quorumseal.rules`` decides who can approve a request and whether a
 release is valid.

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachments import AttachmentSet, shown_digests
+from quorumseal.record.attachment_reader import AttachmentSet, shown_digests
 from quorumseal.record.request_summary import NamedDigest as NamedDigest
 from quorumseal.record.request_summary import RequestRecord as RequestRecord
 from quorumseal.record.request_summary import SharedFinding, record_requests

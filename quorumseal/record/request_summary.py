@@ -11,7 +11,7 @@ from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection
 from quorumseal.kernel.tally import Tally, count
-from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_state import LogState

@@ -22,7 +22,7 @@ A ``LogState`` contains only what is current: the active policy, the open ceremo
 the entries that still need cosignatures. (A *ceremony* is one request, the approvals and rejections of that
 request, and the commit or abort entry that ends it.) The past stays in a store (``log_store``). When an entry
 is saved, the replay attaches index keys to it (``index_keys``), and the rules use those keys to load past
-ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policy_lookup``, and ``outcome_lookup``).
+ceremonies, policies, and outcomes on demand (``ceremony_state``, ``policy_lookup``, and ``outcome_list``).
 An entry gets an index key only if it takes effect, so a forged entry in the log cannot show up in a query
 result.
 

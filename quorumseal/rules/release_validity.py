@@ -21,7 +21,7 @@ from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, ver
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_state import LogState, revocations_of
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.outcome_lookup import is_covered_by_head, is_listed
+from quorumseal.rules.outcome_list import is_covered_by_head, is_listed
 
 
 class Validity(StrEnum):

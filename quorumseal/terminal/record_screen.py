@@ -18,7 +18,7 @@ from datetime import UTC
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding

@@ -50,7 +50,7 @@ from quorumseal.rules.statement_notes import (
     attachments_of,
     require_readable,
 )
-from quorumseal.system.deadlines import plan_times
+from quorumseal.system.request_deadlines import plan_times
 from quorumseal.system.settings import reading_settings
 from quorumseal.wire.protobuf_conversion import at_most, read_object
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest

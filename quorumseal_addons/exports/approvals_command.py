@@ -20,7 +20,7 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
-from quorumseal.rules.artifact_kinds import images_in
+from quorumseal.rules.image_file_split import images_in
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.release_validity import verify_whole_release
 from quorumseal.system.files import read_bytes, replace_file

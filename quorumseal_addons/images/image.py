@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from quorumseal.artifacts.image_parser import MANIFESTS, Descriptor, Image, Platform, read_image, refuse_image
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.rules.artifact_kinds import IMAGE_SCHEME, RequestedImage
+from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage
 from quorumseal.terminal.formatting import count_text, size_text
 from quorumseal_addons.images.reference import ImageReference
 from quorumseal_addons.images.registry import Repository

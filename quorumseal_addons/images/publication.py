@@ -24,8 +24,8 @@ from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.rules.artifact_kinds import IMAGE_SCHEME, RequestedImage, digest_text, images_in
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage, digest_text, images_in
 from quorumseal.rules.log_state import LogState
 from quorumseal_addons.images.approvals import approvals_of
 from quorumseal_addons.images.reference import find_reference, read_reference

@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
-from quorumseal.rules.artifact_kinds import IMAGE_SCHEME, RequestedImage
+from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage
 
 _PART: Final = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 _REFERENCE: Final = re.compile(

@@ -34,7 +34,7 @@ from quorumseal.artifacts.image_parser import (
 )
 from quorumseal.frozen import Frozen, replace
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.artifact_kinds import IMAGE_SCHEME
+from quorumseal.rules.image_file_split import IMAGE_SCHEME
 from quorumseal.system.http_client import (
     REDIRECTS,
     HttpClient,

@@ -16,7 +16,7 @@ from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
-from quorumseal.rules.artifact_kinds import RequestedImage, digest_text, images_in
+from quorumseal.rules.image_file_split import RequestedImage, digest_text, images_in
 from quorumseal.system.files import read_bytes
 from quorumseal_addons.images.reference import ImageReference, find_reference, read_reference
 from quorumseal_addons.images.referrers import fetch_attachments

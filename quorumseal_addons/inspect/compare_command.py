@@ -87,7 +87,7 @@ def _command_with(options: Options, option: str) -> str:
 
 
 def _show_diff(paths: Sequence[str], options: Options, until: float) -> int:
-    from quorumseal.addon_api.diffs import DiffFormat, show_diff
+    from quorumseal.addon_api.diff_display import DiffFormat, show_diff
     from quorumseal_addons.inspect.diff.packages import read_files
     from quorumseal_addons.inspect.diff.screen import render_diff
 

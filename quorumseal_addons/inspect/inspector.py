@@ -11,7 +11,7 @@ import os
 import sys
 import time
 
-from quorumseal.addon_api.inspectors import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
+from quorumseal.addon_api.inspector_runner import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.record.finding_types import Finding, arrange_findings

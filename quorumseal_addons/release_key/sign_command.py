@@ -16,7 +16,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file,
 from quorumseal.keys.key_loader import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
-from quorumseal.rules.artifact_kinds import images_in
+from quorumseal.rules.image_file_split import images_in
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files

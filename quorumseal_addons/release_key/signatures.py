@@ -20,8 +20,8 @@ from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json
-from quorumseal.rules.artifact_kinds import digest_text, files_in, images_in
 from quorumseal.rules.file_names import check_names
+from quorumseal.rules.image_file_split import digest_text, files_in, images_in
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
 

@@ -12,7 +12,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_history import owners_in
+from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key

@@ -10,12 +10,12 @@ from contextlib import suppress
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_history import PolicyContext
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal

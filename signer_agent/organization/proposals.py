@@ -14,8 +14,8 @@ from types import MappingProxyType
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.governance.key_and_release_history import PolicyContext, load_policy_context
 from quorumseal.governance.policy_edits import assumed_theft_time
-from quorumseal.governance.policy_history import PolicyContext, load_policy_context
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_review import (
     ProposalReview,

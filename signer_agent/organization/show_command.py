@@ -7,9 +7,9 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_writer import write_policy_config
-from quorumseal.governance.policy_history import owners_in
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_review import missing_signatures

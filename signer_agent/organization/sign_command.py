@@ -6,10 +6,10 @@ from argparse import ArgumentParser
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_history import PolicyContext
 from quorumseal.governance.proposal_checks import (
     changes_only_log,
     check_change,

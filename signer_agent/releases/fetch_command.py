@@ -12,9 +12,9 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
-from quorumseal.rules.artifact_kinds import images_in
 from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.image_file_split import images_in
 from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.system.files import replace_file

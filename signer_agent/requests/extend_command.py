@@ -9,7 +9,7 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
 from quorumseal.rules.statement_notes import Extension
-from quorumseal.system.deadlines import end_of
+from quorumseal.system.request_deadlines import end_of
 from quorumseal.terminal.times import time_text
 from signer_agent.releases.command_context import StatementOptions, add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, describe_request

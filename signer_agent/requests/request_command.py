@@ -10,7 +10,7 @@ from typing import Final
 
 from quorumseal.addon_api.hooks import JOB_REQUESTER
 from quorumseal.artifacts.digests import hash_files
-from quorumseal.artifacts.finder import HashedFile
+from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace

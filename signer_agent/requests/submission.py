@@ -18,8 +18,8 @@ from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.artifact_kinds import files_in, images_in
 from quorumseal.rules.calendar import Duration
+from quorumseal.rules.image_file_split import files_in, images_in
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.statement_notes import request_notes, require_readable
 from quorumseal.terminal.formatting import count_text, names_text

@@ -4,7 +4,7 @@
 import os
 import sys
 
-from quorumseal.addon_api.diffs import DiffFormat, DiffParams, render_diff_in_worker, show_diff
+from quorumseal.addon_api.diff_display import DiffFormat, DiffParams, render_diff_in_worker, show_diff
 from quorumseal.errors import UserFacingError
 from quorumseal.terminal.layout import detect_output_style
 from signer_agent.releases.command_context import CommandContext

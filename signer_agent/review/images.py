@@ -13,7 +13,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal.rules.artifact_kinds import IMAGE_SCHEME, RequestedImage, images_in
+from quorumseal.rules.image_file_split import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.terminal.untrusted_text import shell_quote
 
 _OTHER_IMAGE: Final = "does not match the image in the request"

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
-from quorumseal.artifacts.finder import HashedFile, check_not_manifest, find_artifacts
+from quorumseal.artifacts.local_copies import HashedFile, check_not_manifest, find_artifacts
 from quorumseal.cli.prompts import can_ask, is_confirmed
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace

@@ -16,7 +16,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.record.attachments import MISSING_FINDINGS, AttachmentSet
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, AttachmentSet
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment

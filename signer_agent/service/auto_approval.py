@@ -8,8 +8,8 @@ other than findings about the contents of the files, which are left for people t
 import time
 from typing import Final
 
-from quorumseal.addon_api.inspectors import INSPECTOR_FAILED
-from quorumseal.artifacts.finder import find_artifacts
+from quorumseal.addon_api.inspector_runner import INSPECTOR_FAILED
+from quorumseal.artifacts.local_copies import find_artifacts
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision

@@ -16,7 +16,7 @@ from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, wr
 from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.record.attachments import MAX_TEXT_CHARS
+from quorumseal.record.attachment_reader import MAX_TEXT_CHARS
 from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.log_state import LogState

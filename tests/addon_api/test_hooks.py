@@ -78,7 +78,7 @@ from quorumseal.addon_api import hooks
 from quorumseal.addon_api.child_process import Worker
 from quorumseal.addon_api.host_interfaces import AgentHost, AgentHostProvider, Service
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.proposals import PolicyProposer
+from quorumseal.addon_api.policy_proposals import PolicyProposer
 from quorumseal.cli.command_table import COMMANDS, CommandModule
 from quorumseal.cli.doctor_results import DoctorChecks
 

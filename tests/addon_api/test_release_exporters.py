@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files that an add-on publishes next to a bundle exist only while the release is valid (D5)."""
+"""The files that an add-on publishes next to a bundle exist only while the release is valid."""
 
 import shutil
 import threading

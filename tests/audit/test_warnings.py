@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.record.attachments import MISSING_FINDINGS
+from quorumseal.record.attachment_reader import MISSING_FINDINGS
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run

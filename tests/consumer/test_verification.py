@@ -70,6 +70,6 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     unwanted = {
         "quorumseal.kernel.witness_checks",
         "quorumseal.system.http_client",
-        "quorumseal.consumer.manifest_command",
+        "quorumseal.consumer.verify_manifest",
     }
     assert not loaded.keys() & {*unwanted, "socket", "ssl", "fcntl", "termios", "pwd", "grp", "resource"}

@@ -11,7 +11,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
-from quorumseal.rules.artifact_kinds import digest_text
+from quorumseal.rules.image_file_split import digest_text
 from quorumseal.rules.statement_notes import DecisionNotes
 from quorumseal_addons.exports.cosign import write_cosign_script
 from quorumseal_addons.exports.requirements import build_requirement

@@ -8,9 +8,9 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_first_policy
+from quorumseal.governance.key_and_release_history import PolicyContext, load_policy_context
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_history import PolicyContext, load_policy_context
 from quorumseal.governance.report_types import PolicyError
 from quorumseal.kernel.documents import write_payload
 from quorumseal.policy_text.errors import explain_policy_error

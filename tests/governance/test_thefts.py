@@ -8,9 +8,9 @@ import pytest
 
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import load_policy_context
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
-from quorumseal.governance.policy_history import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_since
 from quorumseal.governance.proposal_review import ProposalReview, review_change
 from quorumseal.governance.report_types import PolicyError
@@ -247,7 +247,7 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
         opened.append(arguments)
         return open_cosignature(*arguments)
 
-    monkeypatch.setattr("quorumseal.governance.policy_history.open_cosignature", count_and_open)
+    monkeypatch.setattr("quorumseal.governance.key_and_release_history.open_cosignature", count_and_open)
     policy_context = org.memory
     assert (
         policy_context.head_before(theft, set())

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from quorumseal.addon_api.inspectors import Baseline, LocalFile
+from quorumseal.addon_api.inspector_runner import Baseline, LocalFile
 from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.cli_org import CliOrg

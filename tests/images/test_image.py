@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_PLATFORMS, Image
-from quorumseal.rules.artifact_kinds import digest_text
+from quorumseal.rules.image_file_split import digest_text
 from quorumseal_addons.images import lookup_worker
 from quorumseal_addons.images.image import describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import read_reference

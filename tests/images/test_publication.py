@@ -13,7 +13,7 @@ from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.artifact_kinds import digest_text, images_in
+from quorumseal.rules.image_file_split import digest_text, images_in
 from quorumseal_addons.images import publication
 from quorumseal_addons.images.publication import RegistryExporter
 from quorumseal_addons.images.referrers import fetch_attachments

@@ -5,7 +5,7 @@ import pytest
 
 from quorumseal.addon_api.image_lookup import ImageQuery, describe
 from quorumseal.frozen import replace
-from quorumseal.rules.artifact_kinds import digest_text
+from quorumseal.rules.image_file_split import digest_text
 from quorumseal_addons.images.image import hash_of
 from quorumseal_addons.images.lookup_worker import describe_all
 from tests.harness.cli_org import CliOrg

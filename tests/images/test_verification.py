@@ -10,7 +10,7 @@ import pytest
 from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
-from quorumseal.rules.artifact_kinds import digest_text
+from quorumseal.rules.image_file_split import digest_text
 from quorumseal_addons.images import verification
 from quorumseal_addons.images.referrers import push_attachment
 from quorumseal_addons.images.verification import BUNDLE_TYPE

@@ -5,7 +5,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal_addons.inspect.inspector import examine
 from tests.harness.documents import START
 

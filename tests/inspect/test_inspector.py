@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.addon_api.inspectors import Baseline, LocalFile, inspect
+from quorumseal.addon_api.inspector_runner import Baseline, LocalFile, inspect
 from quorumseal.frozen import replace
 from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.inspector import examine

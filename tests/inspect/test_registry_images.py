@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.addon_api.inspectors import Baseline, LocalFile
+from quorumseal.addon_api.inspector_runner import Baseline, LocalFile
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity

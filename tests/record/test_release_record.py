@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import plain, replace
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.record.attachments import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
 from quorumseal.record.request_summary import SharedFinding

@@ -18,7 +18,7 @@ from coordinator.log import rollback_detector
 from quorumseal.errors import require
 from quorumseal.frozen import replace
 from quorumseal.governance import policy_edits
-from quorumseal.governance.policy_history import CommitTimes
+from quorumseal.governance.key_and_release_history import CommitTimes
 from quorumseal.rules import approval_renewal, index_keys, log_state
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
 from quorumseal.rules.key_blocks import listed_keys

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a coordinator publishes only valid signatures, and only while the release is valid (D5)."""
+"""Tests that a coordinator publishes only valid signatures, and only while the release is valid."""
 
 import json
 import threading

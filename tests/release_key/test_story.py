@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""End-to-end tests with real processes, from creating a key to withdrawing its signatures (D5)."""
+"""End-to-end tests with real processes, from creating a key to withdrawing its signatures."""
 
 import json
 import shutil

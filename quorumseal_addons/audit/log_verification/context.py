@@ -20,7 +20,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
-from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.release_record import ReleaseRecord, digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.attachments import Attachment

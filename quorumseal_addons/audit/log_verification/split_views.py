@@ -20,7 +20,7 @@ from quorumseal.proofs.log.merkle import leaf_hash, verify_inclusion
 from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules import index_keys
-from quorumseal.rules.outcome_lookup import outcome_of
+from quorumseal.rules.outcome_list import outcome_of
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.untrusted_text import shell_quote

@@ -7,7 +7,7 @@ from datetime import datetime
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attachments import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys

@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attachments import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS, AttachmentSet
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS, AttachmentSet
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.request_summary import SharedFinding, merge_findings
 from quorumseal.record.severity import Severity

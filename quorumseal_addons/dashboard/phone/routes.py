@@ -32,7 +32,7 @@ from quorumseal.proofs.signatures.encodings import Base64, encode_base64
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.release_record import digests_to_read
 from quorumseal.record.request_summary import record_requests
 from quorumseal.rules import index_keys

@@ -6,9 +6,9 @@ from itertools import pairwise
 from typing import Final
 
 from quorumseal.frozen import Frozen
+from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import EVERYONE, witness_owner
 from quorumseal.governance.policy_diff import compare_policies
-from quorumseal.governance.policy_history import owners_in
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of, key_text, rule_text
 from quorumseal.policy_text.summary import Line, describe_settings

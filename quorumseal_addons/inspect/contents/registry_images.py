@@ -16,7 +16,7 @@ from tempfile import NamedTemporaryFile
 from typing import IO, Final
 
 from quorumseal.addon_api.image_lookup import UNAVAILABLE_CODES
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import Descriptor, Image, Platform
@@ -25,7 +25,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding
-from quorumseal.rules.artifact_kinds import RequestedImage, images_in
+from quorumseal.rules.image_file_split import RequestedImage, images_in
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import ImageReference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository

@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.record.finding_types import Finding
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache

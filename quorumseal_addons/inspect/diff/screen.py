@@ -9,7 +9,7 @@ import json
 from io import StringIO
 from typing import Final
 
-from quorumseal.addon_api.diffs import DiffFormat
+from quorumseal.addon_api.diff_display import DiffFormat
 from quorumseal.frozen import plain
 from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.screen import Screen

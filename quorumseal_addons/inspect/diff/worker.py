@@ -9,8 +9,8 @@ import sys
 import time
 from pathlib import PurePosixPath
 
-from quorumseal.addon_api.diffs import MAX_DIFF_SECONDS, DiffParams
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
+from quorumseal.addon_api.diff_display import MAX_DIFF_SECONDS, DiffParams
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache

@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.addon_api.inspectors import Baseline, InspectionInput
+from quorumseal.addon_api.inspector_runner import Baseline, InspectionInput
 from quorumseal.frozen import Frozen, replace
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity

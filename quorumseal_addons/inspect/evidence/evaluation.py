@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.addon_registry import ADD_ONS
 from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding

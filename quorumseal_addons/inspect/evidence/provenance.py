@@ -20,7 +20,7 @@ from functools import cache
 from importlib.resources import as_file, files
 from typing import TYPE_CHECKING, Final
 
-from quorumseal.addon_api.inspectors import InspectionInput, JobSource
+from quorumseal.addon_api.inspector_runner import InspectionInput, JobSource
 from quorumseal.errors import quoted
 from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding

@@ -26,8 +26,8 @@ from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.rules.artifact_kinds import digest_text, files_in, images_in
 from quorumseal.rules.file_names import check_names
+from quorumseal.rules.image_file_split import digest_text, files_in, images_in
 from quorumseal.terminal.screen import no_progress
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.archive import (

@@ -24,7 +24,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import Digest
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json, read_json
-from quorumseal.rules.artifact_kinds import files_in
+from quorumseal.rules.image_file_split import files_in
 
 
 class DerivationStatement(Predicate, kw_only=True):

@@ -7,7 +7,7 @@ from argparse import ArgumentParser
 from typing import Final
 
 from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
-from quorumseal.addon_api.proposals import propose
+from quorumseal.addon_api.policy_proposals import propose
 from quorumseal.cli.options import AgentOptions, read_name
 from quorumseal.cli.prompts import YesOption, add_yes_option
 from quorumseal.errors import QuorumsealError, UserFacingError

@@ -10,7 +10,7 @@ from collections.abc import Set
 from typing import Final
 
 from quorumseal.addon_api.host_interfaces import AgentHost, open_host
-from quorumseal.addon_api.proposals import propose
+from quorumseal.addon_api.policy_proposals import propose
 from quorumseal.cli.options import home_option
 from quorumseal.cli.prompts import is_confirmed
 from quorumseal.errors import ExitCode, UserFacingError

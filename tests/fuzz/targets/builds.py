@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
-from quorumseal.artifacts.finder import is_manifest
+from quorumseal.artifacts.local_copies import is_manifest
 from quorumseal.record.finding_types import write_findings
 from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.files import read_file

@@ -18,7 +18,7 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.policy_history import load_policy_context
+from quorumseal.governance.key_and_release_history import load_policy_context
 from quorumseal.governance.proposal_checks import check_change, check_first_policy, check_sponsored
 from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import write_payload

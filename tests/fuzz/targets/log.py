@@ -26,7 +26,7 @@ from quorumseal.policy_text.summary import describe_policy
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.request_summary import record_requests
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState, append_entry, read_snapshot, start_log, write_snapshot

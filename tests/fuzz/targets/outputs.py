@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
-from quorumseal.addon_api import image_lookup, inspectors
+from quorumseal.addon_api import image_lookup, inspector_runner
 from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
@@ -52,12 +52,12 @@ def _read_descriptions(answer: bytes) -> bool:
 
 
 def _read_inspection(answer: bytes) -> bool:
-    with patch.object(inspectors, "run_worker", lambda *_, **__: answer):
-        found = inspectors.inspect(sample())
+    with patch.object(inspector_runner, "run_worker", lambda *_, **__: answer):
+        found = inspector_runner.inspect(sample())
     check_honest(all(check.encode() in answer for check in found.checks), found)
     signed = arrange_findings(found.findings)
     assert not signed or read_findings(write_findings(signed)) == signed
-    return all(finding.code != inspectors.INSPECTOR_FAILED for finding in signed)
+    return all(finding.code != inspector_runner.INSPECTOR_FAILED for finding in signed)
 
 
 def _read_claims(answer: bytes) -> bool:
@@ -81,7 +81,7 @@ def read_output(data: bytes) -> bool:
 def outputs() -> Iterator[bytes]:
     wanted = image_lookup.ImageQueries(images=(image_lookup.ImageQuery(address=_PINNED.decode()),))
     yield b"\0" + _describe("", write_file(wanted))
-    inspection = inspectors.InspectionResult(
+    inspection = inspector_runner.InspectionResult(
         findings=_FINDINGS, checks=frozenset({"tests"}), failed=frozenset({"scan"})
     )
     yield b"\1" + canonical_json(inspection.to_json())

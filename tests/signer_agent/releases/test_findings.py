@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.statement_notes import Evidence, RequestNotes

@@ -13,7 +13,7 @@ from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.statement_checks import read_statement
 from quorumseal.rules.statement_notes import Reminder, Report
-from quorumseal.system.deadlines import plan_times
+from quorumseal.system.request_deadlines import plan_times
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.harness.in_memory_org import QUORUM, REQUESTER_ROLES

@@ -14,7 +14,7 @@ from tempfile import NamedTemporaryFile
 from typing import Final, TextIO
 
 from quorumseal.addon_api.child_process import run_worker
-from quorumseal.addon_api.inspectors import InspectionInput
+from quorumseal.addon_api.inspector_runner import InspectionInput
 from quorumseal.addon_registry import DIFF_READERS
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.proofs.strict_json.objects import JsonObject

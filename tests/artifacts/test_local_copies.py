@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.artifacts.finder import check_not_manifest, find_artifacts, is_manifest
+from quorumseal.artifacts.local_copies import check_not_manifest, find_artifacts, is_manifest
 from quorumseal.errors import QuorumsealError
 from quorumseal.terminal.screen import no_progress
 from tests.harness.documents import START, request, subject

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.addon_api.inspectors import InspectionInput, LocalFile, inspect
+from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile, inspect
 from quorumseal.record.severity import Severity
 from tests.harness.documents import START
 

@@ -4,8 +4,8 @@
 import pytest
 
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.rules.artifact_kinds import files_in, images_in
 from quorumseal.rules.file_names import check_artifact_names
+from quorumseal.rules.image_file_split import files_in, images_in
 from tests.kernel.results import answer
 
 DIGEST = "sha256:" + "00" * 32
