@@ -234,7 +234,7 @@ def test_a_temporary_action_is_never_resumed(action: str, is_resumable: bool) ->
         lambda org: org.change(
             signers=(*POLICY.signers[:4], signer("rita/2", "managers"), POLICY.signers[5])
         ),
-        lambda org: org.reject(org.ask("bob"), "bob"),
+        lambda org: org.reject(org.submit_request("bob"), "bob"),
         lambda org: org.wait(3 * DAY),
     ],
     ids=["blocked key", "replaced key", "later cancellation", "deadline"],

@@ -55,7 +55,7 @@ def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
 @pytest.mark.parametrize(
     ("make", "said"),
     [
-        (lambda site: site.org.approve(site.org.ask(), "alice"), "release is not valid"),
+        (lambda site: site.org.approve(site.org.submit_request(), "alice"), "release is not valid"),
         (lambda site: site.org.release(action="break-glass"), "release is not valid"),
         (lambda site: after(site, lambda: site.org.release(action="revoke")), "release is not valid"),
         (lambda site: after(site, lambda: site.org.release(action="hold")), "release is not valid"),

@@ -95,7 +95,9 @@ def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, 
     )
 
 
-@pytest.mark.parametrize("ask", [revocation, ratification, lambda org: org.ask("bob", waivers=names("scan"))])
+@pytest.mark.parametrize(
+    "ask", [revocation, ratification, lambda org: org.submit_request("bob", waivers=names("scan"))]
+)
 def test_it_leaves_all_that_is_not_plain_to_people(
     tmp_path: Path, ask: Callable[[InMemoryOrg], Request]
 ) -> None:
