@@ -78,7 +78,7 @@ def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[ProcessOrg]:
-    """Yield simulated computers that run real commands. Call ``team.create_organization()`` to create the organization."""
+    """Yield simulated computers that run real commands, before any organization has been created."""
     (tmp_path / "team").mkdir()
     with open_process_org(tmp_path / "team") as gathered:
         yield gathered
