@@ -65,7 +65,7 @@ def test_the_command_passes_each_case(
 ) -> None:
     case = RUNNER["read_case"](directory)
     monkeypatch.chdir(directory)
-    exit_code = main(RUNNER["words_of"](case))
+    exit_code = main(RUNNER["arguments_of"](case))
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
 
 

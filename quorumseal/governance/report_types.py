@@ -2,8 +2,9 @@
 """The types in which this package reports changes, warnings, and errors.
 
 Every report has a ``kind``, which says what happened, and named facts, such as the key or rule involved.
-``quorumseal.policy_text`` has a sentence template for every kind, and tests/governance/test_policy_text.py
-checks that the templates match the facts. Facts can contain untrusted text, which the templates escape.
+``quorumseal.policy_text`` has a sentence template for every kind of report, and
+tests/governance/test_policy_text.py checks that each template shows all the facts of its report.
+Facts can contain untrusted text, which the templates escape.
 """
 
 from collections.abc import Collection, Mapping

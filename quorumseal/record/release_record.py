@@ -164,7 +164,7 @@ def make_record(
     main = _choose_main(requests, validities)
     ceremony_state, validity = by_digest[main.digest], validities.get(main.digest)
     verdict = _make_verdict(main, ceremony_state, validity, at)
-    timelines = (events_of(by_digest[request.digest], request.kind, attached) for request in requests)
+    timelines = (events_of(by_digest[request.digest], request.noun, attached) for request in requests)
     events = (event for timeline in timelines for event in timeline)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
     return ReleaseRecord(

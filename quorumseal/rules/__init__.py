@@ -39,12 +39,13 @@ it still accepts rejections and key blocks.
 Only ``state_machine`` creates entries. A typical release passes through it in four steps:
 
 1. A signer submits a request. ``admission`` decides whether to accept it, with the help of
-``statement_checks``, ``file_names``, and ``version_conflicts``. The request opens a ceremony. 2. Signers
-submit approvals and rejections, which ``admission`` checks as well. ``pending_approvers`` works out who still
-has to decide. 3. After each decision, and whenever a timer is due, ``termination`` decides whether the
-ceremony must end. The state machine then appends either an abort entry, or a commit entry and a status entry.
+   ``statement_checks``, ``file_names``, and ``version_conflicts``. The request opens a ceremony.
+2. Signers submit approvals and rejections, which ``admission`` checks as well. ``pending_approvers`` works
+   out who still has to decide.
+3. After each decision, and whenever a timer is due, ``termination`` decides whether the ceremony must end.
+   The state machine then appends either an abort entry, or a commit entry and a status entry.
 4. Witnesses cosign the log. Once enough of them have, ``bundle_builder`` builds the release's bundle and the
-status file from the log alone. From then on, ``release_validity`` tells whether the release is still valid.
+   status file from the log alone. From then on, ``release_validity`` tells whether the release is still valid.
 
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
 outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and

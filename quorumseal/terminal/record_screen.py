@@ -288,7 +288,7 @@ def event_text(event: TimelineEvent) -> str:
     """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
     accepted = f" (accepted {count_text(len(event.despite), 'warning')})" if event.despite else ""
     until = "" if event.until is None else f" to {time_text(event.until)}"
-    return f"{event.who} {event.description}{accepted}{until}" if event.who else event.description
+    return f"{event.who} {event.what}{accepted}{until}" if event.who else event.what
 
 
 def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:

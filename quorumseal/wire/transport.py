@@ -86,7 +86,7 @@ class PendingDelivery(Frozen):
 
 
 class PublishedRelease(Frozen):
-    """The files that consumers need in order to verify one release."""
+    """One release's bundle, the status file, and any files that add-ons generated for the release."""
 
     bundle_name: str
     bundle: bytes

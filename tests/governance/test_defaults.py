@@ -180,3 +180,15 @@ def test_nobody_hides_at_the_end_of_a_long_list() -> None:
         for number in range(30)
         for label in ("People", "Witnesses", "Administrators")
     )
+
+
+def test_a_break_glass_rule_is_compared_only_with_the_release_rule_for_its_own_products() -> None:
+    file = FILE.replace('products = ["widget", "gadget"]', 'products = ["gadget"]', 1)
+    file = file.replace("engineering = 1", "engineering = 2", 1)
+    file += '[[rule]]\naction = "release"\nproducts = ["widget"]\nquorum = { everyone = 2 }\n'
+    unrelated, related = file, file.replace('glass"\nproducts = ["gadget"]', 'glass"\nproducts = ["widget"]')
+
+    assert "break_glass_no_easier" not in {
+        found.kind for found in find_warnings(*founded(unrelated), at=START)
+    }
+    assert "break_glass_no_easier" in {found.kind for found in find_warnings(*founded(related), at=START)}

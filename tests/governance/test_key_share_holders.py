@@ -6,7 +6,11 @@ from typing import Any
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.governance.key_share_holders import agents_of, share_confirmation_message
+from quorumseal.governance.key_share_holders import (
+    agents_of,
+    check_share_threshold,
+    share_confirmation_message,
+)
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.proposal_checks import check_change
@@ -142,3 +146,14 @@ def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_ho
     warnings = review_text(reviewed(org, holders=replace(holders, names=names("alice dan ci"))))
     assert "carol and rita may still have their key shares" in warnings
     assert "cannot read an earlier policy" in warnings
+
+
+def test_holders_who_all_use_the_approval_page_cannot_be_enough() -> None:
+    policy = OrgFromPolicyFile().state.policy
+    signers = tuple(
+        replace(signer, keys=(*signer.keys, key(f"{signer.name}/phone"))) if signer.name != "ci" else signer
+        for signer in policy.signers
+    )
+    holders = names("alice carol rita")
+    check_share_threshold(holders, 2, policy)
+    assert "passkey" in error_of(lambda: check_share_threshold(holders, 2, replace(policy, signers=signers)))

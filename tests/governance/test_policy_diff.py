@@ -193,3 +193,21 @@ def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> 
     assert (change.about, change.weakens) == ("settings", True)
     assert compare_policies(ROOT, newer, ROOT, newer) == ()
     assert {"Settings", "Deadline"} & dict(describe_policy(ROOT, newer)).keys() == {"Settings"}
+
+
+def test_a_new_passkey_is_shown_with_the_page_that_registered_it() -> None:
+    signers = [
+        replace(listed, keys=(*listed.keys, key("bob/phone"))) if listed.name == "bob" else listed
+        for listed in POLICY.signers
+    ]
+
+    [change] = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=tuple(signers)))
+
+    assert (change.weakens, change.adds_key) == (True, True)
+    assert change_text(change).startswith("Add a passkey for bob, registered at https://")
+
+
+def test_a_removed_key_does_not_count_as_a_new_one() -> None:
+    signers = tuple(listed for listed in POLICY.signers if listed.name != "dan")
+    changes = compare_policies(ROOT, POLICY, ROOT, replace(POLICY, signers=signers))
+    assert {change.adds_key for change in changes} == {False}

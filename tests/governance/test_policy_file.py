@@ -140,3 +140,9 @@ def test_a_large_team_names_as_many_witnesses_as_there_is_room_for() -> None:
     assert "64 witnesses" in error_of(
         lambda: read_initial_signers(file.replace("[witnesses]\n", "[witnesses]\n#"))
     )
+
+
+def test_approval_order_is_optional() -> None:
+    without_order = FILE.replace('approval_order = ["engineering", "security"]', "")
+    assert read_policy_config(FILE).settings.turns == ("engineering", "security")
+    assert read_policy_config(without_order).settings.turns == ()

@@ -190,22 +190,22 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     org.release(action="revoke")
     record = org.record()
     assert [" ".join(filter(None, (event.who, event.what, event.wrote))) for event in record.timeline] == [
-        "rita asked for the break-glass",
-        "alice approved the break-glass",
-        "carol approved the break-glass",
-        "the break-glass has its quorum",
-        "the break-glass is witnessed",
-        "rita asked for the ratification",
+        "rita requested the break-glass release",
+        "alice approved the break-glass release",
+        "carol approved the break-glass release",
+        "The break-glass release reached its quorum",
+        "A witness cosigned the log",
+        "rita requested the ratification",
         "bob rejected the ratification",
         "rita extended the deadline",
         "rita sent a reminder",
-        "alice reported on the break-glass A certificate",
-        "rita cancelled the ratification",
-        "the ratification is cancelled",
-        "rita asked for the revocation",
+        "alice submitted an incident report A certificate",
+        "rita canceled the ratification",
+        "The ratification was canceled",
+        "rita requested the revocation",
         "alice approved the revocation",
         "carol approved the revocation",
-        "the revocation has its quorum",
+        "The revocation reached its quorum",
     ]
     assert steps(record) == ""
 

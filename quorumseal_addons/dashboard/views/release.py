@@ -10,7 +10,7 @@ from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
-from quorumseal.record.timeline import TimelineEvent
+from quorumseal.record.timeline import WITNESSED, TimelineEvent
 from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
 from quorumseal_addons.dashboard.views.release_list import badge_of, is_routine
@@ -114,4 +114,4 @@ class ReleaseView:
     @staticmethod
     def symbol_of(event: TimelineEvent) -> str:
         """Return the name of the icon for a timeline event that has no signer."""
-        return "out" if event.what.endswith("witnessed") else "clock"
+        return "out" if event.what == WITNESSED else "clock"

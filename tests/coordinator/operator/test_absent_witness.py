@@ -114,7 +114,7 @@ def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(
     team.run("alice", "key block carol --reason stolen --yes")
     [join] = re.findall("quorumseal (join .*)", team.run("bob", "key block carol --yes").out)
     joined = team.run("carol-new", f"{join} --new-key --no-passphrase --no-at-login --yes")
-    [new_key] = re.findall(r"your key (\S+)", joined.text)
+    [new_key] = re.findall(r"Signing key (\S+)", joined.text)
     team.run("alice", f"policy sign --since {theft} --key {new_key} --yes")
     team.sign_proposal("bob")
     team.run("alice", "list")

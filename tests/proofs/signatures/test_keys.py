@@ -187,6 +187,7 @@ def test_the_secret_is_not_shown(key: Ed25519PrivateKey | P256PrivateKey) -> Non
     assert secret.hex() not in repr(key)
     with pytest.raises((AttributeError, TypeError, pickle.PicklingError)):
         pickle.dumps(key)
+    assert copy.deepcopy(key) is key
 
 
 def test_a_keys_id_is_the_digest_of_its_base64_under_every_scheme() -> None:

@@ -189,3 +189,10 @@ def test_a_constant_is_read_only_as_itself() -> None:
     fields.require_all_read()
     with refuses(FormatError, r"document\.type: expected 'image', got 'file'"):
         fields.require_constant("type", "image")
+
+
+def test_an_unknown_field_can_be_refused_before_any_field_is_read() -> None:
+    fields = FieldReader({"product": "editor"})
+    fields.require_known("kind", "product")
+    with refuses(FormatError, "product is not a known field"):
+        fields.require_known("kind")
