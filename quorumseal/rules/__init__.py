@@ -45,7 +45,7 @@ Only ``state_machine`` creates entries. A typical release passes through it in f
 3. After each decision, and whenever a timer is due, ``termination`` decides whether the ceremony must end.
    The state machine then appends either an abort entry, or a commit entry and a status entry.
 4. Witnesses cosign the log. Once enough of them have, ``bundle_builder`` builds the release's bundle and the
-   status file from the log alone. From then on, ``release_validity`` tells whether the release is still valid.
+   status file from the log alone. From then on, ``release_validity`` tells whether the release is valid.
 
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
 outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and

@@ -182,13 +182,15 @@ def test_nobody_hides_at_the_end_of_a_long_list() -> None:
     )
 
 
-def test_a_break_glass_rule_is_compared_only_with_the_release_rule_for_its_own_products() -> None:
-    file = FILE.replace('products = ["widget", "gadget"]', 'products = ["gadget"]', 1)
-    file = file.replace("engineering = 1", "engineering = 2", 1)
-    file += '[[rule]]\naction = "release"\nproducts = ["widget"]\nquorum = { everyone = 2 }\n'
-    unrelated, related = file, file.replace('glass"\nproducts = ["gadget"]', 'glass"\nproducts = ["widget"]')
+@pytest.mark.parametrize(("product", "is_warned"), [("widget", True), ("gadget", False)])
+def test_a_break_glass_rule_is_compared_only_with_the_release_rule_of_its_product(
+    product: str, is_warned: bool
+) -> None:
+    """A regular release needs three people for gadget and two for widget, and an emergency needs two."""
+    file = FILE.replace('products = ["gadget"]', f'products = ["{product}"]')
+    file = file.replace('products = ["widget", "gadget"]', 'products = ["gadget"]', 1)
+    file += '[[rule]]\naction = "release"\nproducts = ["widget"]\nquorum = { everyone = 1 }\n'
 
-    assert "break_glass_no_easier" not in {
-        found.kind for found in find_warnings(*founded(unrelated), at=START)
-    }
-    assert "break_glass_no_easier" in {found.kind for found in find_warnings(*founded(related), at=START)}
+    kinds = {warning.kind for warning in find_warnings(*founded(file), at=START)}
+
+    assert ("break_glass_no_easier" in kinds) == is_warned
