@@ -60,9 +60,11 @@ def publish(directory: Path, package: bytes, registry: str) -> tuple[int, str]:
     return ran.returncode, ran.stderr
 
 
-def test_a_package_with_a_harmless_publish_config_is_published(tmp_path: Path) -> None:
+@pytest.mark.parametrize("names_registry", [False, True])
+def test_a_package_with_a_harmless_publish_config_is_published(tmp_path: Path, names_registry: bool) -> None:
     with recording_server() as (registry, credentials):
-        code, errors = publish(tmp_path, tgz(manifest("package", access="public")), registry)
+        settings = {"registry": registry} if names_registry else {}
+        code, errors = publish(tmp_path, tgz(manifest("package", access="public", **settings)), registry)
     assert (code, "Bearer secret" in credentials) == (0, True), errors
 
 

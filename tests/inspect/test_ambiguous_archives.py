@@ -210,11 +210,7 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
         ({"publishConfig": {"https-proxy": "http://evil.example"}}, Severity.CRITICAL, "https-proxy"),
         ({"publishConfig": {"strict-ssl": False}}, Severity.CRITICAL, "strict-ssl: false"),
         ({"publishConfig": {"an-option-of-the-future": 1}}, Severity.CRITICAL, "an-option-of-the-future"),
-        (
-            {"publishConfig": {"registry": "https://registry.npmjs.org.evil.example"}},
-            Severity.CRITICAL,
-            "evil",
-        ),
+        ({"publishConfig": {"registry": "https://evil.example"}}, Severity.CRITICAL, "evil"),
         ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Severity.CRITICAL, "@acme:registry"),
         ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Severity.CRITICAL, "__proto__"),
         ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Severity.CRITICAL, "evil.example"),
@@ -222,7 +218,7 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
         ({"tag": "latest"}, Severity.WARNING, "latest"),
         ({"bundleDependencies": ["left-pad"]}, Severity.WARNING, "left-pad"),
         ({"publishConfig": {"access": "public"}}, Severity.FACT, "access"),
-        ({"publishConfig": {"registry": "https://registry.npmjs.org/"}}, Severity.FACT, "registry"),
+        ({"publishConfig": {"provenance": True}}, Severity.FACT, "provenance"),
     ],
 )
 def test_a_new_setting_that_npm_acts_on_is_a_finding(

@@ -116,14 +116,14 @@ jobs:
         # The check uses npm's own reader, because another one, such as tar, could see a different package.json.
         run: |
           for package in ./dist/npm/*.tgz; do
-            node - "$(readlink -f "$(command -v npm)")" "$package" <<'END'
-          const [npm, file] = process.argv.slice(2)
+            node - "$(readlink -f "$(command -v npm)")" "$package" "$(npm config get registry)" <<'END'
+          const [npm, file, registry] = process.argv.slice(2)
           const isHarmless = ([key, value]) => ["access", "provenance", "tag"].includes(key) ||
-            (key === "registry" && ["https://registry.npmjs.org", "https://registry.npmjs.org/"].includes(value))
+            (key === "registry" && [value, `${value}/`].includes(registry))
           const pacote = require("node:module").createRequire(npm)("pacote")
           pacote.manifest(file, {fullMetadata: true, fullReadJson: true}).then(({publishConfig}) => {
             if (!Object.entries(publishConfig ?? {}).every(isHarmless)) {
-              console.error("Not published: publishConfig may set only access, provenance, tag, and npm's own registry.")
+              console.error("Not published: publishConfig may set only access, provenance, tag, and this job's registry.")
               console.error("Remove its other settings from package.json, and release a new version.")
               process.exit(1)
             }

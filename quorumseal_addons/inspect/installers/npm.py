@@ -23,8 +23,7 @@ _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _DEPENDENCY_KEYS: Final = ("peerDependencies", "dependencies", "optionalDependencies")
 _ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
 _ROUTINE_PUBLISH_SETTING: Final = re.compile(
-    r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false)
-    | registry:\ "https://registry\.npmjs\.org/?" )""",
+    r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false) )""",
     re.VERBOSE,
 )
 _INSTALL_SETTINGS: Final = (
