@@ -107,8 +107,9 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
         yield "Approval order", ", then ".join(settings.turns)
     emergencies = (
         f"At most {count_text(settings.break_glass_per_quarter, 'break-glass release')} per product and "
-        f"quarter. Anyone who can still veto has {span_text(settings.veto_window)} to do so, and an "
-        f"incident report is due in {span_text(settings.report_within)}."
+        f"quarter. After the last approval, those with a veto who have not yet decided get "
+        f"{span_text(settings.veto_window)} to use it. An incident report is due in "
+        f"{span_text(settings.report_within)}."
     )
     yield "Emergencies", emergencies
     yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())

@@ -107,11 +107,11 @@ def _draw(
     if to_renew:
         screen.say(Severity.WAITING, f"After a policy change, you can renew {to_renew:,} of your approvals.")
     if len(mine) > to_renew:
-        count = count_text(len(mine), "release is", "releases are")
+        count = count_text(len(mine), "request is", "requests are")
         screen.say(Severity.WAITING, f"{count} waiting for your approval.")
     elif not (to_resume or to_renew):
         summary = (
-            "No releases are waiting for your approval." if records else "No one has requested a release yet."
+            "No requests are waiting for your approval." if records else "No one has requested a release yet."
         )
         screen.say(Severity.FACT, summary)
     if not records:
