@@ -20,7 +20,7 @@ UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
 def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() -> None:
     kernel = (
         PACKAGE / "kernel" / f"{name}.py"
-        for name in ("witness_state", "commit", "ceremony", "tally", "root_chain")
+        for name in ("witness_checks", "approval_checks", "ceremony", "tally", "root_chain")
     )
     nodes = (
         node

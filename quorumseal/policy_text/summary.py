@@ -106,9 +106,8 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     if settings.turns:
         yield "Approval order", ", then ".join(settings.turns)
     emergencies = (
-        f"At most {count_text(settings.break_glass_per_quarter, 'break-glass release')} per product and "
-        f"quarter. After the last approval, those with a veto who have not yet decided get "
-        f"{span_text(settings.veto_window)} to use it. An incident report is due in "
+        f"At most {settings.break_glass_per_quarter:,} per product and quarter. Each waits "
+        f"{span_text(settings.veto_window)} if it can be vetoed, and needs an incident report within "
         f"{span_text(settings.report_within)}."
     )
     yield "Emergencies", emergencies

@@ -146,8 +146,8 @@ def test_a_policy_is_described_whole() -> None:
         "A request can waive the scan check."
     )
     emergencies = (
-        "At most 3 break-glass releases per product and quarter. After the last approval, those with a "
-        "veto who have not yet decided get 10 minutes to use it. An incident report is due in 3 days."
+        "At most 3 per product and quarter. Each waits 10 minutes if it can be vetoed, and needs an "
+        "incident report within 3 days."
     )
     witnesses = (
         "Before a bundle is published, the agent of alice, bob, carol, dan, or rita must verify and cosign "
