@@ -146,3 +146,16 @@ def test_approval_order_is_optional() -> None:
     without_order = FILE.replace('approval_order = ["engineering", "security"]', "")
     assert read_policy_config(FILE).settings.turns == ("engineering", "security")
     assert read_policy_config(without_order).settings.turns == ()
+
+
+@pytest.mark.parametrize(
+    ("file", "unknown"),
+    [
+        (FILE.replace("organization =", "organisation ="), "organisation"),
+        (FILE.replace("quorum =", "quorom =", 1), "quorom"),
+        (FILE + '[[release_key]]\nkye = "ssh-ed25519"\n', "kye"),
+        (FILE + '[jobs.widget]\nforge = "github"\n', "forge"),
+    ],
+)
+def test_a_misspelled_required_key_is_named_instead_of_the_missing_one(file: str, unknown: str) -> None:
+    assert f"{unknown} is not a known field" in error_of(lambda: read_policy_config(file))
