@@ -63,6 +63,14 @@ class ProofError(QuorumsealError):
         super().__init__("log.proof", detail=detail)
 
 
+class UnsupportedLibraryError(RuntimeError):
+    """The installed ``cryptography`` package cannot create or verify ML-DSA signatures.
+
+    This is deliberately not a ``QuorumsealError``. It says nothing about the data, so code that skips an
+    invalid document, or that reports one as an attack, must not catch it.
+    """
+
+
 class ExitCode(IntEnum):
     """The exit codes of all commands. Scripts rely on these values, so they never change."""
 
@@ -85,6 +93,7 @@ _EXITS: Final = {
     "release.waiting": ExitCode.WAITING,
     "release.provisional": ExitCode.PROVISIONAL,
     "status.missing": ExitCode.CANNOT_TELL,
+    "status.unreadable": ExitCode.CANNOT_TELL,
     "status.stale": ExitCode.CANNOT_TELL,
     "clock.behind": ExitCode.CANNOT_TELL,
     "image.unreachable": ExitCode.CANNOT_TELL,

@@ -59,7 +59,7 @@ _Result = TypeVar("_Result")
 
 MAX_STATEMENT_BYTES: Final = MIB
 MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
-_MAX_NOTE_BYTES: Final = 4096
+_MAX_NOTE_BYTES: Final = 8192
 _COSIGN_COST: Final = 1e-3
 """The estimated CPU seconds that the writer needs for one cosignature."""
 _MAX_BATCH_BYTES: Final = MIB

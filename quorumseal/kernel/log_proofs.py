@@ -4,9 +4,9 @@
 The verification uses only inclusion proofs and cosigned checkpoints.
 """
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterable, Sequence, Set
 from datetime import datetime
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.entries import Entry
@@ -34,12 +34,19 @@ Proofs: TypeAlias = Annotated[tuple[InclusionProof, ...], Bounds(1, MAX_PROOFS)]
 """An entry can have several proofs, because witnesses sync at different times and cosign different trees."""
 
 
-def witnessed_at(
-    entry: Entry, proofs: Sequence[InclusionProof], log: LogConfig, void: Set[str] = frozenset()
-) -> datetime:
-    """Verify that enough witnesses cosigned an entry, and return the time by which they had done so.
+class WitnessedTimes(NamedTuple):
+    """The times by which the threshold of witnesses had cosigned an entry."""
 
-    The entry existed by the returned time, provided that at least one of the counted witnesses is honest.
+    at: datetime
+    """The entry existed by this time, provided that at least one of the counted witnesses is honest."""
+    post_quantum_at: datetime | None
+    """The same time if only hybrid witnesses count, or None if too few of them cosigned (rule V8)."""
+
+
+def check_witnessed(
+    entry: Entry, proofs: Sequence[InclusionProof], log: LogConfig, void: Set[str] = frozenset()
+) -> WitnessedTimes:
+    """Verify that enough witnesses cosigned an entry, and return the time by which they had done so.
 
     Args:
         entry: The entry to check.
@@ -49,26 +56,31 @@ def witnessed_at(
 
     Raises:
         QuorumsealError: ``log.proof`` for an invalid proof, or ``log.witnesses`` for too few cosignatures.
+            The code is ``format.unknown`` instead if a later version might accept the proofs (rule U).
     """
     log_key, leaf = load_note_key(log.key), leaf_hash(entry.data)
     if log_key is None:
-        raise QuorumsealError("log.proof")
-    keys = {
-        witness.name: load_note_key(witness.key) for witness in log.witnesses if witness.key.id not in void
-    }
-    cosigners = [Cosigner(name, key) for name, key in keys.items() if key is not None]
+        raise QuorumsealError("format.unknown" if log.key.is_unknown else "log.proof")
+    witnesses = [witness for witness in log.witnesses if witness.key.id not in void]
+    cosigners = [Cosigner(witness.name, key) for witness in witnesses if (key := load_note_key(witness.key))]
 
-    earliest: dict[str, datetime] = {}
+    earliest: dict[Cosigner, datetime] = {}
     for proof in proofs:
         checkpoint = open_checkpoint(proof.checkpoint, log.origin, [log_key])
         verify_inclusion(leaf, proof.index, checkpoint.size, proof.inclusion, checkpoint.root)
-        for cosignature in read_cosignatures(proof.checkpoint, cosigners):
-            earliest[cosignature.cosigner.name] = min(
-                cosignature.at, earliest.get(cosignature.cosigner.name, cosignature.at)
-            )
+        for found in read_cosignatures(proof.checkpoint, cosigners):
+            earliest[found.cosigner] = min(found.at, earliest.get(found.cosigner, found.at))
 
-    require(len(earliest) >= log.threshold, "log.witnesses", found=len(earliest), threshold=log.threshold)
-    return max(entry.at, sorted(earliest.values())[log.threshold - 1])
+    def reached_at(times: Iterable[datetime]) -> datetime | None:
+        counted = sorted(times)[: log.threshold]
+        return max(entry.at, *counted) if len(counted) == log.threshold else None
+
+    if (at := reached_at(earliest.values())) is None:
+        require(not any(witness.key.is_unknown for witness in witnesses), "format.unknown")
+        raise QuorumsealError("log.witnesses", found=len(earliest), threshold=log.threshold)
+    return WitnessedTimes(
+        at, reached_at(time for cosigner, time in earliest.items() if cosigner.key.is_hybrid)
+    )
 
 
 def load_note_key(key: Key) -> PublicKey | None:

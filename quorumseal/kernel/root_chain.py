@@ -6,12 +6,14 @@ The chain of signatures works as in The Update Framework.
 Only digests and signatures are checked. The result does not depend on the log or on the current time.
 """
 
+from collections.abc import Iterable
 from typing import Annotated, Final
 
-from quorumseal.errors import require
+from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.quorum import count_seats, fill_seats
+from quorumseal.kernel.signers import ListedKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
@@ -35,29 +37,38 @@ def open_policy(signed: SignedPolicy, pinned: str) -> Policy:
 
     ``pinned`` is the digest of a root that the caller trusts. The policy's expiry is not checked here.
     """
+    return open_chain(signed, pinned)[0]
+
+
+def open_chain(signed: SignedPolicy, pinned: str) -> tuple[Policy, bool]:
+    """Do what ``open_policy`` does, and also return whether the chain of signatures is post-quantum.
+
+    The chain is post-quantum if hybrid keys alone fill every quorum from the pinned root to the policy
+    (specification rule V8).
+    """
     digests = signed.root_digests
     require(pinned in digests, "root.not_pinned")
     position = digests.index(pinned)
     root = read_payload(signed.roots[position].payload, Root)
 
     # Roots before the pinned root are authenticated by digests, and later roots by signatures (P1).
-    later = root
+    later, is_post_quantum = root, True
     for envelope in reversed(signed.roots[:position]):
         require(later.previous == digest_of(envelope.payload), "root.chain")
         later = read_payload(envelope.payload, Root)
     for envelope in signed.roots[position + 1 :]:
-        _check_signed_by(root, envelope)
+        is_post_quantum &= _check_signed_by(root, envelope)
         earlier, root = root, read_payload(envelope.payload, Root)
         require(root.previous == earlier.digest, "root.chain")
 
     # A quorum of the newest root must have signed the policy (P2).
-    _check_signed_by(root, signed.policy)
+    is_post_quantum &= _check_signed_by(root, signed.policy)
     policy = read_payload(signed.policy.payload, Policy)
     require(policy.root == root.digest, "root.chain")
 
     # The policy must not revoke a key that its own root still lists (P3).
     require(not policy.revokes_any_of(root), "policy.invalid")
-    return policy
+    return policy, is_post_quantum
 
 
 def seat_root_signers(root: Root, envelope: Envelope) -> dict[str, str]:
@@ -65,10 +76,27 @@ def seat_root_signers(root: Root, envelope: Envelope) -> dict[str, str]:
 
     Signatures by machine signers and by passkeys are ignored, because they may not sign a root or policy.
     """
+    return _fill_root_seats(root, root.signers_of(envelope))
+
+
+def has_hybrid_quorum(root: Root, envelope: Envelope) -> bool:
+    """Return whether the hybrid keys that signed an envelope fill the root's quorum on their own."""
+    return _is_quorum(root, (listed for listed in root.signers_of(envelope) if listed.key.is_hybrid))
+
+
+def _check_signed_by(root: Root, envelope: Envelope) -> bool:
+    """Require the root's quorum to have signed an envelope, and return whether its hybrid keys suffice."""
     signed = root.signers_of(envelope)
+    if not _is_quorum(root, signed):
+        root.check_schemes_known(envelope)
+        raise QuorumsealError("root.quorum")
+    return _is_quorum(root, (listed for listed in signed if listed.key.is_hybrid))
+
+
+def _is_quorum(root: Root, signed: Iterable[ListedKey]) -> bool:
+    return len(_fill_root_seats(root, signed)) == count_seats(root.quorum)
+
+
+def _fill_root_seats(root: Root, signed: Iterable[ListedKey]) -> dict[str, str]:
     roles_of = {signer.name: signer.roles for signer, key in signed if not (signer.machine or key.is_passkey)}
     return fill_seats(root.quorum, roles_of)
-
-
-def _check_signed_by(root: Root, envelope: Envelope) -> None:
-    require(len(seat_root_signers(root, envelope)) == count_seats(root.quorum), "root.quorum")

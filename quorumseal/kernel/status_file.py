@@ -18,9 +18,9 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.approval_checks import read_commit
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Document, Predicate, read_file, read_payload
 from quorumseal.kernel.entries import CeremonyEntries, Entry, Outcome, heads_of
-from quorumseal.kernel.log_proofs import Proofs, witnessed_at
+from quorumseal.kernel.log_proofs import Proofs, check_witnessed
 from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.root_chain import SignedPolicy, open_policy
+from quorumseal.kernel.root_chain import SignedPolicy, open_chain
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
@@ -73,6 +73,8 @@ class VerifiedStatus(Frozen):
     heads: tuple[str, ...]
     """The hash of the list of outcomes before each commit in ``commits``, and then after the last commit."""
     revocations: frozenset[Outcome]
+    is_post_quantum: bool = False
+    """Whether the status would verify if only hybrid keys counted (specification rule V8)."""
 
     def follows(self, other: "VerifiedStatus") -> bool:
         """Return whether this status has the same policy as ``other``, or a successor of that policy.
@@ -92,13 +94,14 @@ def open_status(data: bytes, trust: TrustFile) -> VerifiedStatus:
     """Verify a status file against the trust file's pinned root, without checking the file's age."""
     # The log's key must have signed the status, and witnesses must have cosigned its outcomes' hash (S1).
     file = read_file(data, StatusFile)
-    policy = open_policy(file.signed, trust.root)
+    policy, is_chain_post_quantum = open_chain(file.signed, trust.root)
+    require(not policy.log.key.is_unknown, "format.unknown")  # U
     require(len(file.status.signatures) == 1 and policy.log.key.has_signed(file.status), "status.signature")
     status = read_payload(file.status.payload, Status)
     heads = heads_of(status.outcomes)
     require(status.entry.policy == policy.digest and status.entry.records_head(heads[-1]), "status.invalid")
     require(policy.seen in heads, "status.invalid")
-    witnessed_at(status.entry, status.proofs, policy.log)
+    witnessed = check_witnessed(status.entry, status.proofs, policy.log)
 
     # Each recent ceremony must be approved under the status's policy (S3).
     recent = [read_commit(policy, ceremony.entries).outcome for ceremony in status.recent]
@@ -110,6 +113,7 @@ def open_status(data: bytes, trust: TrustFile) -> VerifiedStatus:
         commits=tuple(outcome.commit for outcome in status.outcomes),
         heads=heads,
         revocations=frozenset(outcome for outcome in (*status.outcomes, *recent) if outcome.revocation),
+        is_post_quantum=is_chain_post_quantum and witnessed.post_quantum_at is not None,
     )
 
 
@@ -142,5 +146,6 @@ def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
     return replace(newest, revocations=newest.revocations.union(*(status.revocations for status in statuses)))
 
 
-def _recency(status: VerifiedStatus) -> tuple[int, int, datetime, datetime]:
-    return len(status.policy.lineage), len(status.commits), status.as_of, status.signed_at
+def _recency(status: VerifiedStatus) -> tuple[int, int, datetime, datetime, bool]:
+    lengths = len(status.policy.lineage), len(status.commits)
+    return *lengths, status.as_of, status.signed_at, status.is_post_quantum

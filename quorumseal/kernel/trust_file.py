@@ -21,6 +21,8 @@ class TrustFile(Document, kw_only=True):
     status_url: Address | None = None
     max_signed_age: timedelta
     max_witnessed_age: timedelta
+    post_quantum_required: bool | None = None
+    """Whether to refuse every proof that depends on a classical key (specification rule V8)."""
 
     @property
     def requires_status(self) -> bool:

@@ -52,8 +52,8 @@ def open_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
         return KmsKey(source)
     file = read_key_file(source)
     if not file.public.is_plain:
-        return _require_in_agent(file.public.fingerprint, f"ssh-add {shell_quote(source)}")
-    in_agent = _find_in_agent(file.public.fingerprint) if file.is_openssh and file.is_encrypted else None
+        return _require_in_agent(file.public.ssh_fingerprint, f"ssh-add {shell_quote(source)}")
+    in_agent = _find_in_agent(file.public.ssh_fingerprint) if file.is_openssh and file.is_encrypted else None
     return in_agent or file.open(passphrase)
 
 
@@ -111,12 +111,12 @@ def find_own_keys() -> list[str]:
             if file.public.is_plain or file.public in in_agent:
                 sources.setdefault(file.public, file.path)
     for public in in_agent:
-        sources.setdefault(public, SSH_AGENT + public.fingerprint)
+        sources.setdefault(public, SSH_AGENT + public.ssh_fingerprint)
     return list(sources.values())
 
 
 def _find_in_agent(fingerprint: str) -> SshAgentKey | None:
-    return next((key for key in list_agent_keys() if key.public.fingerprint == fingerprint), None)
+    return next((key for key in list_agent_keys() if key.public.ssh_fingerprint == fingerprint), None)
 
 
 def _require_in_agent(fingerprint: str, how_to_add: str) -> SshAgentKey:

@@ -12,9 +12,9 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.entries import Entry, read_body
 from quorumseal.kernel.log_proofs import load_note_key
-from quorumseal.kernel.policy import LogConfig
+from quorumseal.kernel.policy import LogConfig, Witness
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
+from quorumseal.proofs.log.cosignature import HYBRID_LINES, Cosigner, read_cosignatures
 from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint, split_note
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Origin, Utf8
 
@@ -23,7 +23,7 @@ class CosignatureNote(JsonObject):
     """The body of a note entry that records a cosignature."""
 
     cosigned: Utf8
-    """A signed checkpoint with exactly two signature lines: the log's, followed by one witness's."""
+    """A signed checkpoint with the log's signature line, followed by exactly the lines of one witness."""
 
 
 class VerifiedCosignature(Frozen):
@@ -40,7 +40,7 @@ def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
     note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]
-    witness = next((witness for witness in log.witnesses if names == [log.origin, witness.name]), None)
+    witness = next((witness for witness in log.witnesses if names == _line_names(log, witness)), None)
     key = load_note_key(witness.key) if witness else None
     if witness is None or key is None or log_key is None:
         raise QuorumsealError("cosignature.unlisted")
@@ -50,6 +50,10 @@ def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     return VerifiedCosignature(
         witness=witness.name, key=witness.key, at=found[0].at, checkpoint=checkpoint, note=note
     )
+
+
+def _line_names(log: LogConfig, witness: Witness) -> list[str]:
+    return [log.origin, *[witness.name] * (HYBRID_LINES if witness.key.is_hybrid else 1)]
 
 
 class UnwitnessedCommit(JsonObject):

@@ -23,7 +23,8 @@ _Object = TypeVar("_Object", bound=JsonObject)
 
 def write_envelope(envelope: Envelope) -> wire.Envelope:
     signatures = [
-        wire.Envelope.Signature(keyid=signature.keyid, sig=signature.sig) for signature in envelope.signatures
+        wire.Envelope.Signature(keyid=signature.keyid, sig=signature.sig, mldsa44=signature.mldsa44 or b"")
+        for signature in envelope.signatures
     ]
     return wire.Envelope(payload=envelope.payload, signatures=signatures)
 
@@ -33,10 +34,15 @@ def read_envelope(message: wire.Envelope) -> Envelope:
     signatures = at_most(MAX_SIGNATURES, message.signatures)
     if not signatures:
         raise FormatError("an envelope has no signature")
-    checked = (Signature(keyid=check_digest(signature.keyid), sig=signature.sig) for signature in signatures)
-    envelope = Envelope(payload=message.payload, signatures=tuple(checked))
+    envelope = Envelope(payload=message.payload, signatures=tuple(map(_read_signature, signatures)))
     envelope.check()
     return envelope
+
+
+def _read_signature(message: wire.Envelope.Signature) -> Signature:
+    signature = Signature(keyid=check_digest(message.keyid), sig=message.sig, mldsa44=message.mldsa44 or None)
+    signature.check()
+    return signature
 
 
 def read_object(data: bytes, kind: type[_Object]) -> _Object:

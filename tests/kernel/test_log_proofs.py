@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry
-from quorumseal.kernel.log_proofs import InclusionProof, witnessed_at
+from quorumseal.kernel.log_proofs import InclusionProof, check_witnessed
 from quorumseal.kernel.policy import LogConfig
 from tests.harness.documents import MINUTE, START, log
 from tests.harness.example_org import FIRST
@@ -43,7 +43,9 @@ def cosigned(looks: dict[int, str]) -> tuple[Entry, tuple[InclusionProof, ...]]:
 def test_an_entry_is_witnessed_when_the_threshold_is_first_reached(
     case: str, looks: dict[int, str], threshold: int, minute: int
 ) -> None:
-    assert witnessed_at(*cosigned(looks), replace(LOG, threshold=threshold)) == START + minute * MINUTE, case
+    assert (
+        check_witnessed(*cosigned(looks), replace(LOG, threshold=threshold)).at == START + minute * MINUTE
+    ), case
 
 
 @pytest.mark.parametrize(
@@ -51,12 +53,12 @@ def test_an_entry_is_witnessed_when_the_threshold_is_first_reached(
 )
 def test_too_few_distinct_witnesses_are_refused_with_their_number(looks: dict[int, str], found: int) -> None:
     expected = {"code": "log.witnesses", "found": found, "threshold": 2}
-    assert error_of(witnessed_at, *cosigned(looks), LOG) == expected
+    assert error_of(check_witnessed, *cosigned(looks), LOG) == expected
 
 
 def test_a_witness_with_a_void_key_does_not_count() -> None:
     seen = cosigned({1: "alice carol", 6: "frank"})
-    assert witnessed_at(*seen, LOG, {key("alice/witness").id}) == START + 6 * MINUTE
+    assert check_witnessed(*seen, LOG, {key("alice/witness").id}).at == START + 6 * MINUTE
 
 
 @pytest.mark.parametrize(
@@ -65,13 +67,13 @@ def test_a_witness_with_a_void_key_does_not_count() -> None:
 def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> None:
     seen, (alice, *others) = cosigned({1: "alice carol", 6: "frank"}), LOG.witnesses
     witnesses = replace(alice, key=replace(alice.key, **changes)), *others
-    assert witnessed_at(*seen, replace(LOG, witnesses=witnesses)) == START + 6 * MINUTE
-    assert answer(witnessed_at, *seen, replace(LOG, key=replace(LOG.key, **changes))) == "log.proof"
+    assert check_witnessed(*seen, replace(LOG, witnesses=witnesses)).at == START + 6 * MINUTE
+    assert answer(check_witnessed, *seen, replace(LOG, key=replace(LOG.key, **changes))) == "log.proof"
 
 
 @pytest.mark.parametrize("other", [log("alice", by="mallory"), log("alice", origin="log.acme.example/2")])
 def test_a_checkpoint_of_another_log_proves_nothing(other: LogConfig) -> None:
-    assert answer(witnessed_at, *cosigned({1: "alice"}), other) == "log.proof"
+    assert answer(check_witnessed, *cosigned({1: "alice"}), other) == "log.proof"
 
 
 @pytest.mark.parametrize(
@@ -79,12 +81,12 @@ def test_a_checkpoint_of_another_log_proves_nothing(other: LogConfig) -> None:
 )
 def test_one_false_proof_spoils_a_good_one(changes: dict[str, Any]) -> None:
     entry, (proof,) = cosigned({1: "alice carol"})
-    assert answer(witnessed_at, entry, [proof, replace(proof, **changes)], LOG) == "log.proof"
+    assert answer(check_witnessed, entry, [proof, replace(proof, **changes)], LOG) == "log.proof"
 
 
 def test_a_proof_is_of_one_entry() -> None:
     entry, proofs = cosigned({1: "alice carol"})
-    assert answer(witnessed_at, replace(entry, body={}), proofs, LOG) == "log.proof"
+    assert answer(check_witnessed, replace(entry, body={}), proofs, LOG) == "log.proof"
 
 
 @pytest.mark.parametrize(

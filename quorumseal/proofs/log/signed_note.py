@@ -31,7 +31,12 @@ _CONTROLS: Final = re.compile(r"[\x00-\x09\x0b-\x1f]")
 
 def note_key_id(name: str, key: PublicKey, *, kind: bytes = _ED25519) -> bytes:
     """Return a key's four-byte ID. The ID only helps to find the key, and does not authenticate it."""
-    return sha256(name.encode() + b"\n" + kind + key.raw).digest()[:KEY_ID_SIZE]
+    return raw_key_id(name, kind, key.raw)
+
+
+def raw_key_id(name: str, kind: bytes, raw: bytes) -> bytes:
+    """Return the four-byte ID for a key name, a signature type, and a raw public key of any algorithm."""
+    return sha256(name.encode() + b"\n" + kind + raw).digest()[:KEY_ID_SIZE]
 
 
 def sign_note(text: str, private_key: PrivateKey, key_name: str) -> bytes:
@@ -48,8 +53,7 @@ def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> str:
 
     Raises:
         ProofError: The note is malformed, none of the keys signed it, or a line with a known key's name and
-            ID
-            is invalid.
+            ID is invalid.
     """
     known = {note_key_id(key_name, key): key for key in keys}
     text, signatures = split_note(note)
@@ -130,13 +134,14 @@ def sign_checkpoint(checkpoint: Checkpoint, private_key: PrivateKey) -> bytes:
 
 def open_checkpoint(note: bytes, origin: str, keys: Iterable[PublicKey]) -> Checkpoint:
     """Verify that a note is a checkpoint for ``origin`` signed by one of the keys, and parse it."""
-    checkpoint = _read_checkpoint(open_note(note, origin, keys))
+    checkpoint = parse_checkpoint(open_note(note, origin, keys))
     if checkpoint.origin != origin:
         raise ProofError(f"this checkpoint is for the log {quoted(checkpoint.origin)}, not {quoted(origin)}")
     return checkpoint
 
 
-def _read_checkpoint(text: str) -> Checkpoint:
+def parse_checkpoint(text: str) -> Checkpoint:
+    """Parse the text of a note as a checkpoint. The caller is responsible for checking who signed it."""
     try:
         origin, size, root, _ = text.split("\n")
         checkpoint = Checkpoint(origin, int(size), b64decode(root, validate=True))

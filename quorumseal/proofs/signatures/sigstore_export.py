@@ -15,11 +15,11 @@ def sigstore_bundle(envelope: Envelope, key: PublicKey) -> bytes:
     """Return a Sigstore bundle with one key's signature. It has no certificate and no Rekor entry."""
     (signature,) = (signature for signature in envelope.signatures if signature.keyid == key.id)
     # Sigstore's libraries ignore a signature unless its keyid is the key's OpenSSH fingerprint.
-    renamed = Signature(keyid=key.fingerprint, sig=signature.sig)
+    renamed = Signature(keyid=key.ssh_fingerprint, sig=signature.sig)
     return write_json(
         {
             "mediaType": BUNDLE,
-            "verificationMaterial": {"publicKey": {"hint": key.fingerprint}},
+            "verificationMaterial": {"publicKey": {"hint": key.ssh_fingerprint}},
             "dsseEnvelope": replace(envelope, signatures=(renamed,)).to_json(),
         }
     )
