@@ -55,7 +55,7 @@ func TestScreenSaysWhoApprovedWhatIsKnownAndThatTheTimeWasGiven(t *testing.T) {
 
 func TestScreenSaysThatAStatusWasPassedOverAndRevocationsAreUnknown(t *testing.T) {
 	enter(t, good)
-	must(t, os.WriteFile("status.json", []byte("{"), 0o600))
+	must(t, os.WriteFile("status.json", []byte(`{"build": "passing"}`), 0o600))
 	expect(t, 0, "? It is unknown whether this release has been revoked. To check, download acme's latest status.json "+
 		"and specify it with --status.\n! The status.json in the same directory was ignored", "widget.tar.gz")
 }
@@ -88,16 +88,86 @@ func TestFilesThatAreTooLargeAreRefused(t *testing.T) {
 	}
 }
 
-func TestItGivesUpAmongTooManyBundles(t *testing.T) {
-	for count, size := range map[int]int{101: 0, 2: 4<<20 + 1} {
-		enter(t, good)
-		for i := range count {
-			must(t, os.WriteFile(strconv.Itoa(i)+bundleSuffix, make([]byte, size), 0o600))
-		}
-		if exit, screen := run("widget.tar.gz", "--trust", "trust.json"); exit != 2 || !strings.Contains(screen, "[usage.bundles]") {
-			t.Errorf("%d bundles: exit %d and\n%s", count, exit, screen)
+func TestAnInvalidStatusNextToTheFileNeverHidesARevocation(t *testing.T) {
+	enter(t, revoked)
+	status, err := os.ReadFile("status.json")
+	must(t, err)
+	padding := strings.Repeat(" ", 8<<20)
+	damaged := []string{
+		"", "{]", "<html>Not found</html>", "\ufeff{}", string(status) + "\n", string(status) + padding, "{}" + padding,
+		strings.Replace(string(status), "status-file/v1", "status-file/v2", 1),
+	}
+	for length := 1; length < len(status); length++ {
+		if length < 64 || status[length-1] == '}' {
+			damaged = append(damaged, string(status[:length]))
 		}
 	}
+	for _, content := range damaged {
+		must(t, os.WriteFile("status.json", []byte(content), 0o600))
+		expect(t, 7, "[status.unreadable]", "widget.tar.gz")
+	}
+	must(t, os.Remove("status.json"))
+	must(t, os.Mkdir("status.json", 0o700))
+	expect(t, 7, "[status.unreadable]", "widget.tar.gz")
+}
+
+func TestWithAStatusURLTheStatusNextToTheFileIsUsedOnlyOffline(t *testing.T) {
+	enter(t, revoked)
+	trust, err := os.ReadFile("trust.json")
+	must(t, err)
+	withURL := strings.Replace(string(trust), "{", `{"status_url": "https://acme.example/status.json",`, 1)
+	must(t, os.WriteFile("trust.json", []byte(withURL), 0o600))
+	expect(t, 7, "[status.missing]", "widget.tar.gz")
+	expect(t, 4, "[release.revoked]", "widget.tar.gz", "--offline")
+	expect(t, 4, "[release.revoked]", "widget.tar.gz", "--status", "status.json")
+}
+
+// expectAmongBundles is like expect, but lets the command search for the bundle.
+func expectAmongBundles(t *testing.T, wantedExit int, wantedText, path string) {
+	t.Helper()
+	exit, screen := run(path, "--trust", "trust.json", "--at", "2027-01-04T09:30:00Z")
+	if exit != wantedExit || !strings.Contains(unwrapped(t, screen), wantedText) {
+		t.Errorf("wanted exit %d and %s, got exit %d and\n%s", wantedExit, wantedText, exit, screen)
+	}
+}
+
+func TestTheSearchForABundleStopsOnlyBeyondItsLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		count, size int // The most junk bundles that fit beside the genuine one, and the size of each.
+		candidates  bool
+	}{
+		"10,000 bundles":       {9_999, 0, false},
+		"256 MiB of bundles":   {31, 8 << 20, false},
+		"100 candidates":       {99, 1 << 16, true},
+		"64 MiB of candidates": {7, 8 << 20, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enter(t, good)
+			bundle, err := os.ReadFile("bundle.json")
+			must(t, err)
+			must(t, os.Rename("bundle.json", "widget"+bundleSuffix))
+			junk := make([]byte, c.size)
+			if c.candidates {
+				copy(junk, bundle)
+			}
+			must(t, os.WriteFile("junk", junk, 0o600))
+			for i := range c.count {
+				must(t, os.Link("junk", strconv.Itoa(i)+bundleSuffix))
+			}
+			expectAmongBundles(t, 0, "✓ Verified", "widget.tar.gz")
+
+			must(t, os.Link("junk", "extra"+bundleSuffix))
+			expectAmongBundles(t, 2, "[usage.bundles]", "widget.tar.gz")
+		})
+	}
+}
+
+func TestAStrayFileInADirectoryDoesNotHideTheBundle(t *testing.T) {
+	enter(t, "A-folder-is-whole-release")
+	must(t, os.Rename("bundle.json", "widget"+bundleSuffix))
+	must(t, os.WriteFile("other"+bundleSuffix, []byte("{}"), 0o600))
+	must(t, os.WriteFile("release/.DS_Store", []byte("icons"), 0o600))
+	expectAmongBundles(t, 3, "(.DS_Store is not part of the release)", "release")
 }
 
 func TestWrongUsageNeverEndsInZero(t *testing.T) {

@@ -8,6 +8,8 @@ const (
 	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
 	replace       = "Ask {organisation} which version replaces this one."
 	correct       = "Correct the file, or check that --trust specifies the right file."
+	upgrade       = "Upgrade quorumseal-verify to the latest version, and try again."
+	replacedRoot  = "! {organisation} has replaced the root of trust that your trust file pins. Until you update that file, it still trusts the old root's keys. Run `quorumseal trust update`, or ask {organisation} for a new trust file."
 )
 
 // messages maps each error code to a reason and a next step. If an error has a Cause, its key is the code,
@@ -22,6 +24,7 @@ var messages = map[string]struct{ reason, next string }{
 
 	"format.malformed":             {"{document} is damaged", downloadAgain},
 	"format.unknown":               {"{document} has a type or format that this program does not support", "Check that you specified the right file. If you did, upgrade this program."},
+	"format.unknown scheme":        {"{document} depends on a signature scheme that this program does not support", upgrade},
 	"format.malformed reformatted": {"{document} has been reformatted", "Download the file again, and do not let any program reformat it or add a newline."},
 	"format.malformed trust":       {"{document} is invalid", correct},
 	"format.unknown trust":         {"{document} does not have the _type of a trust file", correct},
@@ -49,22 +52,25 @@ var messages = map[string]struct{ reason, next string }{
 	"log.fork":            {"your status files show conflicting logs for {organisation}", "Keep both files, and notify {organisation} immediately."},
 	"log.witnesses":       {"too few witnesses cosigned {document}", downloadAgain},
 
-	"status.signature": {"{document} is not signed with {organisation}'s log key", latestStatus},
-	"status.invalid":   {"{document} does not match {organisation}'s log", latestStatus},
-	"status.missing":   {"your trust file requires a status file, and this program cannot download one", latestStatus},
-	"status.stale":     {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
-	"clock.behind":     {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
+	"status.signature":          {"{document} is not signed with {organisation}'s log key", latestStatus},
+	"status.invalid":            {"{document} does not match {organisation}'s log", latestStatus},
+	"status.missing":            {"your trust file requires a status file, and this program cannot download one", latestStatus},
+	"status.stale":              {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
+	"status.unreadable":         {"the status.json in the same directory is unusable, and it might contain a revocation", latestStatus},
+	"status.unreadable unknown": {"the status.json in the same directory is unusable, and it might contain a revocation", upgrade},
+	"clock.behind":              {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
 
 	"artifact.other":       {"the contents do not match what {organisation} approved", "Download the file again. If it still does not match, notify {organisation}."},
 	"artifact.other extra": {"a file in the directory is not part of the release", "Move that file out of the directory, and try again."},
 	"artifact.renamed":     {"{organisation} approved the file under a different name", "If you renamed the file yourself, add --renamed."},
 	"artifact.missing":     {"part of the release is missing", "Download the missing files. To verify only some of the files, specify them individually."},
 
-	"release.other":       {"{document} is not for the release that you expect", "Check the product and version, and download the bundle of that release."},
-	"release.unlisted":    {"{organisation}'s status file does not confirm this release", "Keep the bundle, and notify {organisation} immediately."},
-	"release.revoked_key": {"its approval depends on a key that {organisation} has revoked", "Ask {organisation} for a reapproved release."},
-	"release.revoked":     {"{organisation} has revoked it", replace},
-	"release.held":        {"{organisation} has put it on hold", "Wait for {organisation} to decide, and verify again with the latest status.json."},
-	"release.lapsed":      {"its emergency (break-glass) approval is no longer valid", "Ask {organisation} for a fully approved bundle for this version, or use another version."},
-	"release.provisional": {"its bundle contains only an emergency (break-glass) approval", "When {organisation} has fully approved this version, download the new bundle. To accept the emergency approval instead, add --allow-break-glass."},
+	"release.other":            {"{document} is not for the release that you expect", "Check the product and version, and download the bundle of that release."},
+	"release.unlisted":         {"{organisation}'s status file does not confirm this release", "If the release is old, {organisation} may have retired it, so use a newer version or ask for a new approval. Otherwise, keep the bundle, and notify {organisation} immediately."},
+	"release.revoked_key":      {"its approval depends on a key that {organisation} has revoked", "Ask {organisation} for a reapproved release."},
+	"release.revoked":          {"{organisation} has revoked it", replace},
+	"release.held":             {"{organisation} has put it on hold", "Wait for {organisation} to decide, and verify again with the latest status.json."},
+	"release.lapsed":           {"its emergency (break-glass) approval is no longer valid", "Ask {organisation} for a fully approved bundle for this version, or use another version."},
+	"release.not_post_quantum": {"your trust file requires a post-quantum proof, and this proof is not post-quantum", "Ask {organisation} for a release and a status file that are signed with hybrid keys. To accept classical proofs instead, remove post_quantum_required from your trust file."},
+	"release.provisional":      {"its bundle contains only an emergency (break-glass) approval", "When {organisation} has fully approved this version, download the new bundle. To accept the emergency approval instead, add --allow-break-glass."},
 }

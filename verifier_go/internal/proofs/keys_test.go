@@ -61,7 +61,8 @@ func TestEd25519AcceptsOnlyKeysOfPrimeOrderAndNoNeutralR(t *testing.T) {
 		"the key is of small order": {ofOrder8, zero, nonce, false},
 		"the key is of mixed order": {new(edwards25519.Point).Add(timesBase(secret), ofOrder8), secret, nonce, false},
 	} {
-		if listed(c.public).Signed(signAs(t, c.public, c.secret, c.nonce)) != c.valid {
+		message, signature := signAs(t, c.public, c.secret, c.nonce)
+		if listed(c.public).Signed(message, signature, nil) != c.valid {
 			t.Errorf("%s: valid should be %v", name, c.valid)
 		}
 	}
@@ -75,7 +76,7 @@ func TestEd25519RefusesASignatureWithLAddedToS(t *testing.T) {
 	slices.Reverse(s)
 	order.Add(order, new(big.Int).SetBytes(s)).FillBytes(s)
 	slices.Reverse(s)
-	if listed(timesBase(secret)).Signed(message, signature) {
+	if listed(timesBase(secret)).Signed(message, signature, nil) {
 		t.Error("it is accepted")
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"quorumseal.dev/verifier/internal/proofs"
 )
 
 // Error is an error that explains why verification failed.
@@ -36,6 +38,12 @@ func errorWithCause(code, cause, detail string, values ...any) error {
 	return &Error{code, fmt.Sprintf(detail, values...), cause}
 }
 
+// unknownSchemeError replaces the error about a signature that this version cannot check (rule U). The signature
+// may well be valid, so the consumer should upgrade instead of suspecting a forgery.
+func unknownSchemeError(key proofs.Key) error {
+	return errorWithCause("format.unknown", "scheme", "the scheme is %s", key.Scheme)
+}
+
 // AsError returns the Error in err's chain. Any other error is a bug, and gets the code "defect".
 func AsError(err error) *Error {
 	var failure *Error
@@ -54,7 +62,7 @@ func (r *Error) Exit() int {
 		return 4
 	case "release.provisional":
 		return 6
-	case "status.missing", "status.stale", "clock.behind":
+	case "status.missing", "status.stale", "status.unreadable", "clock.behind":
 		return 7
 	}
 	if strings.HasPrefix(r.Code, "usage.") {

@@ -100,9 +100,10 @@ func (f File) matchByName(artifacts []subject) *subject {
 	return nil
 }
 
-func first(artifacts []subject, fits func(subject) bool) *subject {
-	if i := slices.IndexFunc(artifacts, fits); i >= 0 {
-		return &artifacts[i]
+// first returns the first item that fits, or nil if there is none.
+func first[T any](items []T, fits func(T) bool) *T {
+	if i := slices.IndexFunc(items, fits); i >= 0 {
+		return &items[i]
 	}
 	return nil
 }

@@ -178,7 +178,7 @@ func FuzzSignatures(f *testing.F) {
 		}
 		field := document(value, "key")
 		key = readKey(field)
-		return key, field.err() == nil && key.Signed([]byte("message"), []byte(signature))
+		return key, field.err() == nil && key.Signed([]byte("message"), []byte(signature), nil)
 	}
 	var honest []proofs.Key
 	for line := range strings.Lines(string(must(os.ReadFile(shared + "seeds/signatures.txt")))) {

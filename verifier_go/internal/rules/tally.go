@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"quorumseal.dev/verifier/internal/proofs"
 )
 
 // RoleApprovals lists the signers whose approvals count for one role.
@@ -73,6 +75,12 @@ func (c ceremony) tally(p *policy) ([]RoleApprovals, error) {
 		filled = append(filled, seats)
 	}
 	return filled, nil
+}
+
+// hasHybridQuorum reports whether the request and a quorum of the approvals were signed with hybrid keys (V8).
+func (c ceremony) hasHybridQuorum(p *policy) bool {
+	_, err := c.withoutApprovalsBy(func(key proofs.Key) bool { return !key.IsHybrid() }).tally(p)
+	return err == nil && c.request.key.IsHybrid()
 }
 
 func (q quorum) String() string {

@@ -57,6 +57,12 @@ func (v *Value) Member(name string) *Value {
 	return nil
 }
 
+// Has reports whether the value is an object whose member with the given name is the given string.
+func (v *Value) Has(name, text string) bool {
+	member := v.Member(name)
+	return member != nil && member.Kind == Text && member.Text == text
+}
+
 // Parse parses one JSON value, and reports whether the input is in canonical form. If it is, the Raw field of
 // every nested value is canonical JSON too, which is why this program needs no canonical JSON encoder.
 func Parse(data []byte) (value *Value, canonical bool, err error) {
