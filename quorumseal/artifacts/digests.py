@@ -31,12 +31,16 @@ class UnhashedFile(Frozen):
     """The path within the directory that the user specified, or None if they specified the file itself."""
 
 
-def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[UnhashedFile]:
+def find_files(
+    paths: Iterable[str], *, excluded: Iterable[str] = (), ignored_name: str = ""
+) -> list[UnhashedFile]:
     """Return the files at the given paths, searching directories recursively.
 
     Args:
         paths: Files and directories. Symbolic links, special files, and empty directories are errors.
         excluded: Files to skip when they are found inside a directory, such as the bundle being verified.
+        ignored_name: A base name to skip inside directories. Verification must never use this, because an
+            attacker could give that name to a file that nobody approved.
     """
     # Exclusions are compared by path, not by inode or link target. Otherwise, an attacker could link the
     # bundle to a script in the directory, and that script would never be hashed.
@@ -48,6 +52,7 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Un
             continue
         _refuse_link(path)
         inside = [file for file in _walk(path) if os.path.abspath(file.path) not in excluded_paths]
+        inside = [file for file in inside if os.path.basename(file.path) != ignored_name]
         if not inside:
             reason = f"The directory {shell_quote(path)} contains no files"
             raise UserFacingError("usage.file", reason, "Specify the release files, or their directory.")

@@ -8,7 +8,7 @@ and it only selects candidates. The caller must verify every bundle that the sea
 import binascii
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -25,9 +25,9 @@ SUFFIX: Final = ".quorumseal.json"
 COPIES_SUFFIX: Final = ".signed-copies.json"
 # These limits prevent a denial of service. If a directory exceeds them, the consumer must use --bundle.
 MAX_BUNDLES: Final = 10_000
-MAX_BYTES_SEARCHED: Final = 64 << 20
+MAX_BYTES_SEARCHED: Final = 256 << 20
 MAX_BUNDLES_TRIED: Final = 100
-MAX_BYTES_TRIED: Final = 2 << 20
+MAX_BYTES_TRIED: Final = 64 << 20
 
 _FIRST_PAYLOAD: Final = b'"payload":"'
 """In a bundle's canonical JSON, the first payload is the request, so a search need not parse the bundle."""
@@ -37,32 +37,27 @@ def find_bundles(directory: str, inputs: VerificationInput) -> list[str]:
     """Return the paths of the unverified bundles to try, with regular releases before break-glass releases.
 
     If the directory has only one bundle, it is always returned. Otherwise, the function returns the bundles
-    that list the hash of the first input file, or, if there are none, one bundle that lists its name.
+    that list the hash of the first input file. If there are none, it returns the first bundle that lists the
+    hash or the name of any input file.
     """
     sizes = _list_bundles(directory)
     if len(sizes) == 1:
         return list(sizes)
     require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
-    payloads = {path: _peek_at_request(path) for path in sorted(sizes, key=os.fsencode)}
-    first = inputs.files[0]
-
-    def requests_with(text: str) -> Iterator[tuple[str, Request]]:
-        return _read_requests(_filter_payloads(payloads, text, inputs), sizes, inputs)
-
-    actions = {
-        path: request.action
-        for path, request in requests_with(first.sha256.hex())
-        if any(subject.digest.sha256 == first.sha256 for subject in request.artifacts)
-    }
+    paths = sorted(sizes, key=os.fsencode)
+    actions: dict[str, Action] = {}
+    for path, action in _bundles_listing(paths, {inputs.files[0].sha256}, set(), inputs):
+        actions[path] = action
+        total_bytes = sum(sizes[candidate] for candidate in actions)
+        require(len(actions) <= MAX_BUNDLES_TRIED and total_bytes <= MAX_BYTES_TRIED, "usage.bundles")
     if actions:
         return sorted(actions, key=lambda path: actions[path] is not Action.RELEASE)
 
-    # No bundle lists the hash, so verification will fail. One bundle is enough to produce a useful error.
-    name = first.path.rpartition("/")[2]
-    for path, request in requests_with(name):
-        if any(subject.name.rpartition("/")[2] == name for subject in request.artifacts):
-            return [path]
-    return []
+    # No bundle lists the first file, so verification will fail. One bundle is enough to produce a useful
+    # error. The other files count too, because the first file may be a stray one, such as .DS_Store.
+    hashes = {file.sha256 for file in inputs.files}
+    names = {file.path.rpartition("/")[2] for file in inputs.files}
+    return [path for path, _ in islice(_bundles_listing(paths, hashes, names, inputs), 1)]
 
 
 def find_platform_signing_statements(directory: str) -> list[str]:
@@ -112,26 +107,26 @@ def _peek_at_request(path: str) -> bytes:
         return b""
 
 
-def _filter_payloads(payloads: Mapping[str, bytes], text: str, inputs: VerificationInput) -> dict[str, bytes]:
-    """Return the payloads that contain the text and the expected product and version, without parsing them.
-
-    Quotation marks are escaped before the search, because that is how they appear in JSON.
-    """
-    parts = [os.fsencode(term.replace('"', r"\"")) for term in (text, inputs.product, inputs.version) if term]
-    return {path: payload for path, payload in payloads.items() if all(part in payload for part in parts)}
-
-
-def _read_requests(
-    payloads: Mapping[str, bytes], sizes: Mapping[str, int], inputs: VerificationInput
-) -> Iterator[tuple[str, Request]]:
-    """Parse the payloads, and yield the paths and requests that have the expected product and version."""
-    total_bytes = 0
-    for tried, (path, payload) in enumerate(payloads.items()):
-        total_bytes += sizes[path]
-        require(tried < MAX_BUNDLES_TRIED and total_bytes <= MAX_BYTES_TRIED, "usage.bundles")
+def _bundles_listing(
+    paths: Iterable[str], hashes: Set[bytes], names: Set[str], inputs: VerificationInput
+) -> Iterator[tuple[str, Action]]:
+    """Yield the path and action of each bundle of the expected release that lists a hash or a base name."""
+    # Parsing is slow, so a payload is first searched as text. It is split at quotation marks and slashes, and
+    # one of the pieces must be a hash or the end of a name.
+    endings = {os.fsencode(text.rpartition('"')[2]) for text in (*map(bytes.hex, hashes), *names)}
+    expected = [os.fsencode(text) for text in (inputs.product, inputs.version) if text]
+    for path in paths:
+        payload = _peek_at_request(path)
+        pieces = payload.replace(b"/", b'"').split(b'"')
+        if endings.isdisjoint(pieces) or not all(text in payload for text in expected):
+            continue
         try:
             request = read_payload(payload, Request)
         except QuorumsealError:
             continue
-        if inputs.product in (None, request.product) and inputs.version in (None, request.version):
-            yield path, request
+        is_expected = inputs.product in (None, request.product) and inputs.version in (None, request.version)
+        if is_expected and any(
+            subject.digest.sha256 in hashes or subject.name.rpartition("/")[2] in names
+            for subject in request.artifacts
+        ):
+            yield path, request.action

@@ -21,7 +21,8 @@ _FULL_APPROVAL: Final = (
 # that was being read.
 # fmt: off
 EXPLANATIONS: Final = (
-    ("format.unknown", "{document} is not {kind} in a format that this version of Quorumseal supports",
+    ("format.unknown",
+     "{document} is not {kind}, or uses a format or signature scheme that this version does not support",
      "Check that you specified the right file. If you did, upgrade Quorumseal: pipx install --force ."),
     ("format.malformed", "your trust file {trust} is invalid ({detail})",
      "Correct the file. The consumer manual describes the fields that you can change."),
@@ -92,10 +93,18 @@ EXPLANATIONS: Final = (
     ("release.other", "{document} is for a {action} of {release}, but you expected {wanted}",
      "Download the files and the bundle of the release that you want."),
     ("release.unlisted", "{organisation}'s status file does not confirm the release in {document}",
-     "Try the latest status.json. If the error persists, notify {organisation}: the bundle may be forged."),
+     ("Try the latest status.json. If the error persists, ask {organisation} whether it has retired this "
+      "release. If it has not, the bundle may be forged.")),
     ("release.revoked", "it matches the version or contents of {release}, which {organisation} has revoked",
      _REPLACE),
-    ("release.revoked_key", "its approval depends on a key that {organisation} has revoked", _REPLACE),
+    ("release.revoked_key", "its proof depends on a signer's or witness's key that {organisation} revoked",
+     "Ask {organisation} to approve this version again, or which version replaces it."),
+    ("release.not_post_quantum",
+     "your trust file requires a post-quantum proof, but the release key {release_key} is classical",
+     "Verify the files that were approved, without platform signatures and without --platform-signed."),
+    ("release.not_post_quantum", "a post-quantum proof is required, but {document} depends on classical keys",
+     ("Ask {organisation} whether it has moved to hybrid keys. If it has, ask for a new trust file and "
+      "status file, and for new approvals of older releases.")),
     ("release.held",
      "it matches the version or contents of {release}, which {organisation} has put on hold until {until}",
      "Ask {organisation} for the reason, or verify again later with the latest status.json."),

@@ -8,15 +8,17 @@ attacker cannot hide a known revocation by serving an older status file.
 """
 
 import os
+import sys
 from datetime import datetime
 from typing import Final
 
 from quorumseal.consumer.error_messages import explaining
-from quorumseal.errors import UserFacingError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen, replace
-from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
-from quorumseal.kernel.status_file import VerifiedStatus, merge_statuses, open_status
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES, read_file
+from quorumseal.kernel.status_file import StatusFile, VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.trust_file import TrustFile, read_trust
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.system.files import read_bytes
 from quorumseal.terminal.untrusted_text import shell_quote, visible
 
@@ -59,8 +61,8 @@ class TrustContext(Frozen):
 def load_trust_context(trust_path: str, status_path: str | None, *, offline: bool) -> TrustContext:
     """Load the trust file, the specified or downloaded status file, and the saved status file.
 
-    If the status file cannot be downloaded, the result contains a warning. An invalid status file raises
-    ``UserFacingError``.
+    If the server sends no status file, the result contains a warning. An invalid, truncated, or oversized
+    status file raises ``UserFacingError``.
     """
     trust = read_trust_file(trust_path)
     if offline:
@@ -72,8 +74,10 @@ def load_trust_context(trust_path: str, status_path: str | None, *, offline: boo
     elif url is not None:
         try:
             data = fetch_status(url, trust)
-        except UserFacingError as failure:  # The saved status file may still be fresh enough.
-            warnings.append(f"{failure.reason}.")
+        except UserFacingError as failure:
+            if failure.code != "status.missing":
+                raise
+            warnings.append(f"{failure.reason}.")  # The saved status file may still be fresh enough.
         else:
             statuses.append(open_status_file(data, FETCHED_STATUS_NAME, trust))
     if saved := read_saved_status(trust_path, trust):
@@ -92,7 +96,9 @@ def load_trust_context(trust_path: str, status_path: str | None, *, offline: boo
 def add_adjacent_status(context: TrustContext, directory: str) -> TrustContext:
     """Merge a directory's ``status.json`` into the context, unless another source was configured.
 
-    An invalid file causes only a warning, because an attacker who can place the file could also delete it.
+    Raises:
+        UserFacingError: ``status.unreadable``, if the file cannot be verified. If it were ignored, a
+            truncated or oversized status file would let a revoked release verify.
     """
     path = os.path.join(directory, "status.json")
     if context.fetch_failed and os.path.lexists(path):
@@ -100,15 +106,34 @@ def add_adjacent_status(context: TrustContext, directory: str) -> TrustContext:
         return replace(context, warnings=(*context.warnings, warning))
     if not context.uses_adjacent_status or not os.path.lexists(path):
         return context
+    data = b""
     try:
-        status = read_status_file(path, context.trust)
+        data = read_status_bytes(path, context.trust)
+        status = open_status_file(data, path, context.trust)
     except UserFacingError as error:
-        warning = f"A status file was ignored: {error.reason}."
+        if not _is_irrelevant(data, saved=context.status):
+            advice = f"Replace it with {context.trust.organisation}'s latest status.json, or add --status."
+            advice = error.next_step if error.code == "format.unknown" else advice
+            next_step = f"That file might list a revocation of this release. {advice}"
+            raise UserFacingError("status.unreadable", error.reason, next_step) from None
+        warning = f"{shell_quote(path)} was ignored: it is another program's file, or has a replaced policy."
         return replace(context, warnings=(*context.warnings, warning))
     with explaining(organisation=context.trust.organisation, document=path):
         return replace(
             context, status=merge_statuses([status, context.status] if context.status else [status])
         )
+
+
+def _is_irrelevant(data: bytes, *, saved: VerifiedStatus | None) -> bool:
+    """Return whether a file is another program's JSON, or has a policy that the saved status has replaced."""
+    if b"quorumseal.dev/status-file/" not in data:
+        text = data.strip(b" \t\r\n")
+        return text[:1] + text[-1:] in (b"{}", b"[]")
+    try:
+        policy = digest_of(read_file(data, StatusFile).signed.policy.payload)
+    except QuorumsealError:
+        return False
+    return saved is not None and policy in saved.policy.history
 
 
 def saved_status_path(trust_path: str) -> str:
@@ -150,15 +175,26 @@ def open_status_file(data: bytes, name: str, trust: TrustFile) -> VerifiedStatus
 
 
 def fetch_status(url: str, trust: TrustFile) -> bytes:
-    """Download a status file, and return its unverified contents."""
-    # The HTTP client takes as long to import as everything else that ``verify`` needs.
-    from quorumseal.system.http_client import HttpRequestError, fetch
+    """Download a status file, and return its unverified contents.
 
+    An oversized file is cut off just after the size limit, and ``open_status_file`` then rejects it.
+
+    Raises:
+        UserFacingError: ``status.missing`` if nothing arrived, or ``status.unreadable`` if only a part did.
+    """
+    # The HTTP client takes as long to import as everything else that ``verify`` needs.
+    from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_chunks
+
+    data = bytearray()
     try:
-        return fetch(url, max_bytes=MAX_DOCUMENT_BYTES, seconds=FETCH_SECONDS)
+        for chunk in fetch_chunks(url, FetchLimits(max_bytes=sys.maxsize, seconds=FETCH_SECONDS)):
+            data += chunk.data
+            if len(data) > MAX_DOCUMENT_BYTES:
+                break
     except HttpRequestError as error:
         reason = f"The status file could not be downloaded from status_url: {visible(str(error))}"
         next_step = (
             f"Try again later, or get {trust.organisation}'s status.json and specify it with --status."
         )
-        raise UserFacingError("status.missing", reason, next_step) from None
+        raise UserFacingError("status.unreadable" if data else "status.missing", reason, next_step) from None
+    return bytes(data)

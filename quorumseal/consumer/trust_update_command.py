@@ -25,6 +25,7 @@ from quorumseal.consumer.trust_context import (
 )
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.status_file import VerifiedStatus, check_fresh, merge_statuses
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.strict_json.values import format_timestamp
@@ -56,19 +57,23 @@ class Options(CommandOptions, AtOption):
 
     trust: str
     status: str | None
+    require_post_quantum: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--trust", metavar="FILE", default="trust.json", help="the file to update (default: trust.json)")
     add("--status", metavar="FILE", help="a recent status file (default: download it from status_url)")
+    add("--require-post-quantum", action="store_true", help="accept only post-quantum proofs from now on")
     add_at_option(parser)
 
 
 def run(options: Options) -> int:
     at, warnings = options.at or datetime.now(UTC), at_warnings(options.at)
     try:
-        update = update_trust(options.trust, options.status, at=at)
+        update = update_trust(
+            options.trust, options.status, at=at, require_post_quantum=options.require_post_quantum
+        )
     except UserFacingError as error:
         error.lead = "" if exit_code_of(error.code) is ExitCode.USAGE else "Nothing was changed"
         error.warnings += warnings
@@ -80,24 +85,30 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> TrustUpdate:
+def update_trust(
+    trust_path: str, status_path: str | None, *, at: datetime, require_post_quantum: bool = False
+) -> TrustUpdate:
     """Pin the root of trust and policy from a status file, and save the status file next to the trust file.
 
     Args:
         trust_path: The trust file to update.
         status_path: The status file to use, or None to download it from the trust file's ``status_url``.
         at: The time at which the status file must be fresh.
+        require_post_quantum: Whether to also set ``post_quantum_required`` in the trust file.
 
     Raises:
         UserFacingError: If the status file is invalid, is too old, or conflicts with the saved status file.
     """
-    trust = read_trust_file(trust_path)
+    before = read_trust_file(trust_path)
+    trust = replace(before, post_quantum_required=True) if require_post_quantum else before
     data, name = _get_status(status_path, trust), status_path or FETCHED_STATUS_NAME
     offered = open_status_file(data, name, trust)
     saved, saved_path = read_saved_status(trust_path, trust), saved_status_path(trust_path)
     with explaining(organisation=trust.organisation, document=name, kept=saved_path, now=at):
         check_fresh(offered, trust, at=at)
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
+        # Otherwise, a forged successor of a classical root could become the pin, and pass as post-quantum.
+        require(offered.is_post_quantum or not trust.post_quantum_required, "release.not_post_quantum")
         status = offered if saved is None else _choose_status(offered, saved, at)
 
     # The status file is written first. It also verifies under the old root of trust, so a crash between the
@@ -106,10 +117,10 @@ def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> T
     if status is offered:
         replace_file(os.path.realpath(saved_path), data)
     updated = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
-    if updated != trust:
+    if updated != before:
         text = json.dumps({"_type": TrustFile.TYPE, **updated.to_json()}, indent=2) + "\n"
         replace_file(os.path.realpath(trust_path), text.encode())
-    return TrustUpdate(before=trust, after=updated, status=status)
+    return TrustUpdate(before=before, after=updated, status=status)
 
 
 def _get_status(path: str | None, trust: TrustFile) -> bytes:
@@ -124,15 +135,26 @@ def _get_status(path: str | None, trust: TrustFile) -> bytes:
 def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus, at: datetime) -> VerifiedStatus:
     """Return the newer of two statuses (specification rule S4), which is the only one that will be saved.
 
-    Raises ``status.forgets`` if the newer status omits an active revocation that the older status contains.
+    Raises ``status.forgets`` if the newer status omits an active revocation that the older status contains,
+    and has no other revocation that covers it.
     """
     merged = merge_statuses([offered, saved])
     require(offered.follows(saved), "policy.too_old")
     newer = offered if replace(offered, revocations=merged.revocations) == merged else saved
-    for outcome in merged.revocations - newer.revocations:
-        if (forgotten := outcome.revocation) and forgotten.is_active_at(at):
-            raise QuorumsealError("status.forgets", release=f"{forgotten.product} {forgotten.version}")
+    remaining = [outcome.revocation for outcome in newer.revocations if outcome.revocation]
+    for lost in filter(None, (outcome.revocation for outcome in merged.revocations - newer.revocations)):
+        if lost.is_active_at(at) and not any(_covers(revocation, lost) for revocation in remaining):
+            raise QuorumsealError("status.forgets", release=f"{lost.product} {lost.version}")
     return newer
+
+
+def _covers(revocation: Revocation, lost: Revocation) -> bool:
+    """Return whether a revocation stops the same version and files as a lost one, for at least as long."""
+    return (
+        (revocation.product, revocation.version) == (lost.product, lost.version)
+        and revocation.artifacts >= lost.artifacts
+        and (revocation.until is None or (lost.until is not None and revocation.until >= lost.until))
+    )
 
 
 def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
@@ -141,6 +163,8 @@ def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, a
     headline = f"{shell_quote(path)} {verb} this root of trust and policy for {organisation}:"
     screen.say(Severity.PROVED, headline)
     screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
+    if update.after.post_quantum_required:
+        screen.say(Severity.FACT, "This trust file accepts only post-quantum proofs.")
     when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
     screen.say(
         Severity.FACT, f"Revocations up to {when} are saved in {shell_quote(saved_status_path(path))}."
@@ -157,5 +181,6 @@ def _update_json(update: TrustUpdate, *, at: datetime) -> dict[str, object]:
         "changed": update.after != update.before,
         "root": update.after.root,
         "oldest_policy": update.after.oldest_policy,
+        "post_quantum_required": bool(update.after.post_quantum_required),
         "revocations_known_until": format_timestamp(min(update.status.as_of, at)),
     }

@@ -94,7 +94,7 @@ def verify_manifest(
 ) -> list[tuple[ManifestEntry, Result]]:
     """Verify all entries, and return each entry with its result or error, in the original order.
 
-    Entries are grouped by trust file, so that trust files and status files are not loaded for every entry.
+    Entries are grouped, so that trust files and status files are not loaded for every entry.
     """
     results: dict[ManifestEntry, Result] = {}
     found: dict[ManifestEntry, UnhashedFile] = {}
@@ -109,9 +109,15 @@ def verify_manifest(
         except UserFacingError as error:
             results[entry] = error
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
-    for group in _group(files, lambda entry: entry.trust):
+    # A status file that cannot be read must affect only its own directory. Otherwise, its error would replace
+    # the more severe error of a forged file in another directory.
+    for group in _group(files, lambda entry: (entry.trust, directory_of(entry.path))):
+        first = group[0]
         try:
-            results.update(_verify_under_one_trust(group, files))
+            context = load_context(first.trust, first.options.status, offline=first.options.offline)
+            context = add_adjacent_status(context, directory_of(first.path))
+            for same_options in _group(group, lambda entry: entry.options):
+                results.update(_verify_together(same_options, files, context))
         except UserFacingError as error:
             results.update(dict.fromkeys(group, error))
     return [(entry, results[entry]) for entry in entries]
@@ -145,17 +151,6 @@ def _read_entry(
     )
     location = fields.text("image") if is_image else path_in("path")
     return ManifestEntry(path=location, trust=trust, options=entry_options, is_image=is_image)
-
-
-def _verify_under_one_trust(
-    entries: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile]
-) -> _Results:
-    first = entries[0]
-    base_context = load_trust_context(first.trust, first.options.status, offline=first.options.offline)
-    for same_directory in _group(entries, lambda entry: directory_of(entry.path)):
-        context = add_adjacent_status(base_context, directory_of(same_directory[0].path))
-        for same_options in _group(same_directory, lambda entry: entry.options):
-            yield from _verify_together(same_options, files, context)
 
 
 def _verify_together(
@@ -267,6 +262,7 @@ def _draw_rest(screen: Screen, count: int, warnings: Sequence[str]) -> None:
 
 def _release_text(verified: VerificationResult) -> str:
     text, until = f"{verified.product} {verified.version}", verified.provisional_until
+    text += ", post-quantum proof" if verified.post_quantum else ""
     return f"{text}, emergency approval expires on {time_text(until)}" if until else text
 
 

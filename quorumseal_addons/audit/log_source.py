@@ -9,9 +9,11 @@ from pathlib import Path
 
 from quorumseal.addon_api.host_interfaces import AgentHost, add_host_options, open_host
 from quorumseal.cli.options import AgentOptions
+from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import read_trust_file
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, format_timestamp
+from quorumseal.kernel.root_chain import open_chain
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
@@ -103,12 +105,14 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
     """Replay and verify the selected log, and yield the context that queries use.
 
     Raises:
-        UserFacingError: The log is invalid, or it does not contain the trusted root.
+        UserFacingError: The log is invalid, or it does not contain the trusted root. Also raised if the
+            trust file requires post-quantum proofs, and the current policy depends on classical keys.
     """
+    trust = None if source.trust is None else read_trust_file(source.trust)
     with ExitStack() as stack:
         if source.copy is None:
             host = stack.enter_context(open_host(options))
-            pinned = read_trust_file(source.trust).root if source.trust else host.pinned
+            pinned = trust.root if trust else host.pinned
             sync_error = _try_sync(host)
             replay = stack.enter_context(_replay(host.copy(), "Your copy of the log", pinned))
             attachments = None if sync_error else host.attachments
@@ -116,13 +120,18 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             if sync_error is not None:
                 _record_sync_error(audit, sync_error)
         else:
-            pinned = _find_pinned_root(source, options)
+            pinned = trust.root if trust else _find_pinned_root(options)
             packed = read_manifest(source.copy).period if source.is_pack else Period()
             period = Period(
                 since=source.period.since or packed.since, until=source.period.until or packed.until
             )
             replay = stack.enter_context(_replay(_read(source.copy), shell_quote(source.copy), pinned))
             audit = AuditContext(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
+        if trust and trust.post_quantum_required:
+            with explaining(organisation=trust.organisation, document="the log"):
+                _, is_post_quantum = open_chain(audit.state.signed, pinned)
+                require(is_post_quantum, "release.not_post_quantum")
+            audit.remarks.append("The current policy is post-quantum. To check a release's proof, verify it.")
         check_split_view_proofs(audit, audit.replay.split_views, "this copy")
         yield audit
 
@@ -155,9 +164,7 @@ def _record_sync_error(audit: AuditContext, sync_error: QuorumsealError) -> None
         audit.gaps.append(says)
 
 
-def _find_pinned_root(source: LogSource, options: SourceOptions) -> str:
-    if source.trust is not None:
-        return read_trust_file(source.trust).root
+def _find_pinned_root(options: SourceOptions) -> str:
     try:
         with open_host(options) as host:
             return host.pinned

@@ -133,6 +133,10 @@ def _read_policy(options: Options) -> tuple[str, Policy, frozenset[str]]:
         check_fresh(context.status, context.trust, at=at)
         is_recent_enough = context.trust.oldest_policy in (None, *context.status.policy.lineage)
         require(is_recent_enough, "policy.too_old")
+        require(
+            context.status.is_post_quantum or not context.trust.post_quantum_required,
+            "release.not_post_quantum",
+        )
     return context.trust.organisation, context.status.policy, frozenset()
 
 

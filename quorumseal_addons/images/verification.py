@@ -10,7 +10,7 @@ from quorumseal.consumer.bundle_discovery import check_bundle_name
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext
 from quorumseal.consumer.verification import VerificationResult, VerifyOptions, describe_expected_release
-from quorumseal.errors import QuorumsealError, UserFacingError, require
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
@@ -51,7 +51,8 @@ def verify_image_reference(address: str, context: TrustContext, options: VerifyO
             return _verify_with_bundle(data, address, digest, context, options)
         except UserFacingError as failure:
             # An invalid attachment must not hide the error that says that the release was revoked.
-            error = error if error.code.startswith("release.") else failure
+            if exit_code_of(failure.code) is ExitCode.REVOKED or not error.code.startswith("release."):
+                error = failure
     raise error
 
 

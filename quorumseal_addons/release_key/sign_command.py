@@ -47,6 +47,7 @@ are tar archives:
 
 _ERROR_REASONS: Final = {
     "root.not_pinned": "the release belongs to a different organization",
+    "release.not_post_quantum": "the signing host's trust file requires a post-quantum proof",
     "policy.too_old": "the signing host has already seen a newer policy",
     POLICY_NOT_RECEIVED: "status.json names a policy that the coordinator has not sent to the signing host",
     "status.stale": "no witness has cosigned the log in the last two hours, by the signing host's clock",

@@ -22,7 +22,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.kernel.root_chain import SignedPolicy, open_policy
+from quorumseal.kernel.root_chain import SignedPolicy, open_chain
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
@@ -63,7 +63,9 @@ def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
     """Verify a policy that the coordinator sent, and make it the oldest policy that this host accepts."""
     with _state_lock(directory):
         saved = read_host_state(directory)
-        policy = open_policy(signed, saved.trust.root)
+        policy, is_post_quantum = open_chain(signed, saved.trust.root)
+        # Otherwise, a forged successor of a classical root could become the pin, and pass as post-quantum.
+        require(is_post_quantum or not saved.trust.post_quantum_required, "release.not_post_quantum")
         require(saved.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
         trust = replace(saved.trust, root=policy.root, oldest_policy=policy.digest)
         _save_if_changed(saved, replace(saved, trust=trust), directory)

@@ -21,10 +21,10 @@ def assign_file_names(paths: Sequence[str]) -> dict[str, UnhashedFile]:
     """Find the files at the given paths, and return them keyed by the name each will have in a request.
 
     A file inside a given directory is named by its path relative to that directory. A file that is given
-    directly is named by its base name.
+    directly is named by its base name. The ``.DS_Store`` files that macOS creates in directories are skipped.
     """
     named: dict[str, UnhashedFile] = {}
-    for file in find_files(paths):
+    for file in find_files(paths, ignored_name=".DS_Store"):
         name = file.name_in_directory or os.path.basename(file.path)
         try:
             check_artifact_name(name).encode()

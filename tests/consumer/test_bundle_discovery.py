@@ -55,6 +55,30 @@ def test_if_none_is_accepted_the_first_by_name_answers(downloads: ConsumerDir) -
     assert downloads.answer() == (3, "format.malformed")
 
 
+def test_a_damaged_bundle_that_sorts_first_does_not_hide_a_revocation(downloads: ConsumerDir) -> None:
+    downloads.put("a.quorumseal.json", downloads.bundle[:-9])
+    downloads.acme.release(action="revoke")
+    downloads.put("status.json", downloads.acme.status())
+    assert downloads.answer() == (4, "release.revoked")
+
+
+def test_a_stray_file_in_a_directory_is_refused_by_name(downloads: ConsumerDir) -> None:
+    downloads.put("a.quorumseal.json", downloads.acme.release(version="2", artifacts=(subject("b", b"b"),)))
+    downloads.put("dist/widget.tar.gz", GOOD)
+    downloads.put("dist/.DS_Store", b"Finder")
+    assert downloads.answer("dist") == (3, "artifact.other")
+    assert ".DS_Store is not part of widget 1.0" in downloads.verify("dist").text
+    downloads.put("dist/widget.tar.gz", b"changed")
+    assert downloads.answer("dist") == (3, "artifact.other")
+
+
+def test_only_candidates_count_toward_the_limit_on_candidates(downloads: ConsumerDir) -> None:
+    other = downloads.acme.release(version="11.0")  # It lists the same file, and its version contains "1.0".
+    for number in range(bundle_discovery.MAX_BUNDLES_TRIED + 1):
+        downloads.put(f"a{number}.quorumseal.json", other)
+    assert downloads.answer("widget.tar.gz --version 1.0") == (0, None)
+
+
 def test_what_is_no_bundle_hides_no_bundle(downloads: ConsumerDir) -> None:
     junk = [
         b"",

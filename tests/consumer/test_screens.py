@@ -86,7 +86,9 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
     acme.now += 12 * MINUTE
     yield "Explained, with a passkey and a waiver", 0, f"{ARTIFACT} --explain"
     downloads.put("alone/status.json", b"<html>")
-    yield "A false status beside", 0, f"alone/{ARTIFACT} --bundle {BUNDLE}"
+    yield "A damaged status file in the directory", 7, f"alone/{ARTIFACT} --bundle {BUNDLE}"
+    downloads.put("alone/status.json", b'{"load": 0.5}')
+    yield "Another program's status.json", 0, f"alone/{ARTIFACT} --bundle {BUNDLE}"
     listed = [{"type": "file", "path": path} for path in (ARTIFACT, "copy.tar.gz", "absent.zip")]
     downloads.put("list.json", json.dumps({"artifacts": listed}).encode())
     yield "A list", 3, "--manifest list.json"

@@ -2,16 +2,21 @@
 """Tests which status files ``verify`` uses, and when a status file is required."""
 
 import os
+from collections.abc import Callable
 from datetime import datetime
+from itertools import chain, repeat
 
 import pytest
 
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from tests.harness.consumer_dir import ConsumerDir
 from tests.harness.documents import DAY, HOUR, MINUTE
-from tests.harness.example_org import ExampleOrg
+from tests.harness.example_org import ROOT, ExampleOrg
 from tests.harness.web import page, serving
 
 REVOKED, MISSING, STALE = (4, "release.revoked"), (7, "status.missing"), (7, "status.stale")
+UNREADABLE, MALFORMED = (7, "status.unreadable"), (3, "format.malformed")
 
 
 def revoking_status(downloads: ConsumerDir) -> bytes:
@@ -33,20 +38,94 @@ def test_no_older_status_hides_the_kept_one(downloads: ConsumerDir, options: str
     assert downloads.answer(f"widget.tar.gz {options}") == REVOKED
 
 
-def test_only_a_false_status_that_was_found_beside_is_passed_over(downloads: ConsumerDir) -> None:
-    downloads.put("status.json", b"{")
+@pytest.mark.parametrize("data", [b'{"load": 0.5}', b" [1, 2]\r\n", b"{not even JSON}"])
+def test_another_programs_status_json_is_ignored_with_a_warning(downloads: ConsumerDir, data: bytes) -> None:
+    downloads.put("status.json", data)
     ran = downloads.verify()
-    assert (ran.exit, "was ignored: status.json" in ran.out) == (0, True)
+    assert (ran.exit, "status.json was ignored" in ran.out) == (0, True)
     assert "? It is unknown whether this release has been revoked." in ran.out
-    assert "was ignored: status.json" in downloads.verify("widget.tar.gz --version 2").err
-    assert downloads.answer("widget.tar.gz --status status.json") == (3, "format.malformed")
-    downloads.put("trust.status.json", b"{")
-    assert downloads.answer() == (3, "format.malformed")
+    assert "status.json was ignored" in downloads.verify("widget.tar.gz --version 2").err
+    assert downloads.answer("widget.tar.gz --status status.json")[0] == 3
 
 
-def test_a_pipe_in_place_of_the_status_beside_makes_nobody_wait(downloads: ConsumerDir) -> None:
-    os.mkfifo(downloads.directory / "status.json")
-    assert downloads.answer() == (0, None)
+DAMAGE: dict[str, Callable[[bytes], bytes]] = {
+    "empty": lambda _: b"",
+    "cut before its type": lambda data: data[:20],
+    "cut in half": lambda data: data[: len(data) // 2],
+    "cut after a brace": lambda data: data[: data.index(b"}") + 1],
+    "oversized": lambda data: data + b" " * MAX_DOCUMENT_BYTES,
+    "oversized JSON of another program": lambda _: b"{" + b" " * MAX_DOCUMENT_BYTES + b"}",
+    "an error page": lambda _: b"<html>404</html>",
+}
+
+
+@pytest.mark.parametrize("damage", DAMAGE)
+def test_a_damaged_status_file_never_hides_a_revocation(downloads: ConsumerDir, damage: str) -> None:
+    earlier = downloads.acme.status()
+    downloads.put("trust.status.json", earlier)  # On its own, this fresh status would let the release verify.
+    damaged = DAMAGE[damage](revoking_status(downloads))
+
+    adjacent = downloads.put("status.json", damaged)
+    assert downloads.answer() == UNREADABLE
+    assert downloads.answer("widget.tar.gz --status status.json") == MALFORMED
+    assert downloads.run("trust update --status status.json").exit == 3
+    adjacent.unlink()
+
+    with serving(lambda _: page(damaged)) as host:
+        downloads.trust(status_url=f"http://{host}/")
+        assert downloads.answer() == MALFORMED
+        assert downloads.run("trust update").exit == 3
+
+    downloads.trust()
+    downloads.put("status.json", earlier)
+    downloads.put("trust.status.json", damaged)
+    assert downloads.answer() == MALFORMED
+
+
+def test_a_download_that_breaks_off_never_hides_a_revocation(downloads: ConsumerDir) -> None:
+    downloads.put("trust.status.json", downloads.acme.status())
+    headers, body = page(revoking_status(downloads))
+    with serving(lambda _: [headers, body[:-100]]) as host:
+        downloads.trust(status_url=f"http://{host}/")
+        assert downloads.answer() == UNREADABLE
+
+
+def test_an_endless_download_is_cut_off(downloads: ConsumerDir) -> None:
+    with serving(lambda _: chain([b"HTTP/1.1 200 OK\r\n\r\n"], repeat(b" " * 65536))) as host:
+        downloads.trust(status_url=f"http://{host}/")
+        assert downloads.answer() == MALFORMED
+
+
+def test_a_pipe_or_a_broken_link_is_an_unreadable_status_file(downloads: ConsumerDir) -> None:
+    path = downloads.directory / "status.json"
+    os.mkfifo(path)
+    assert downloads.answer() == UNREADABLE
+    path.unlink()
+    path.symlink_to("absent")
+    assert downloads.answer() == UNREADABLE
+
+
+def test_a_status_file_of_a_later_format_recommends_an_upgrade(downloads: ConsumerDir) -> None:
+    downloads.put("status.json", downloads.acme.status().replace(b"status-file/v1", b"status-file/v2"))
+    assert downloads.answer() == UNREADABLE
+    assert "upgrade Quorumseal" in downloads.verify().text
+
+
+def test_a_status_older_than_the_pin_is_ignored_only_if_the_saved_status_replaces_it(
+    downloads: ConsumerDir,
+) -> None:
+    acme = downloads.acme
+    downloads.put("status.json", acme.status())
+    acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
+    downloads.trust(root=acme.log.governance.root.digest)
+    assert downloads.answer() == UNREADABLE
+    current = acme.status()
+    downloads.put("trust.status.json", current)
+    ran = downloads.verify()
+    assert (ran.exit, "status.json was ignored" in ran.text) == (0, True)
+    # An invalid status file under the saved status's own policy may be newer, so it is not ignored.
+    downloads.put("status.json", current.replace(b'"sig":"', b'"sig":"AAAA'))
+    assert downloads.answer() == UNREADABLE
 
 
 def test_a_status_that_is_not_required_may_be_old_but_then_leaves_a_question(downloads: ConsumerDir) -> None:

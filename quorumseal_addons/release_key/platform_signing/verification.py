@@ -49,6 +49,9 @@ def verify_platform_signed_files(
         if context.status is not None:
             hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}
             check_not_revoked(request, hashes, context.status, options.at)
+        # A release key is classical, so its statement never satisfies specification rule V8.
+        is_required = context.trust.post_quantum_required
+        require(not is_required, "release.not_post_quantum", release_key=key.fingerprint)
     release = replace(verified.release, artifacts=matched)
     return replace(verified, files=files, release=release, copied_by=key.fingerprint)
 
