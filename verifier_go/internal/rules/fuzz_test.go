@@ -93,7 +93,7 @@ func fuzzDrafts(f *testing.F, name string) {
 	var honest [stoleEverything][]string
 	for _, path := range must(filepath.Glob(shared + "drafts/*.txt")) {
 		draft := strings.TrimSuffix(string(must(os.ReadFile(path))), "\n")
-		lines := thief{stoleEverything, true}.seal(draft)
+		lines := thief{theft: stoleEverything, overhears: true}.seal(draft)
 		honestRoot = lines[0]
 		for theft := range honest {
 			honest[theft] = append(honest[theft], judge(f, lines, theft, false)...)

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"filippo.io/mldsa"
+
 	"quorumseal.dev/verifier/internal/proofs"
 )
 
@@ -39,6 +41,10 @@ var (
 type thief struct {
 	theft     int
 	overhears bool
+
+	// If second is set, it returns the second key and signature that a label adds to a message. A label is
+	// classical if it returns nil for the empty message.
+	second func(label, message string) []byte
 }
 
 func (t thief) has(label string) bool {
@@ -76,6 +82,9 @@ func (t thief) fill(kind byte, line string, args []string) string {
 			note := strings.ReplaceAll(t.checkpoint(line, seconds, args[1:]), "\n", `\n`)
 			return fmt.Sprintf(`[{"checkpoint":"%s","inclusion":["%064d"],"index":0}]`, note, 0)
 		}
+	case kind == 'k' && len(args) == 1 && t.signSecond(args[0], "") != nil:
+		digest := proofs.Digest(secondSecretOf(args[0]).PublicKey().Bytes())
+		return fmt.Sprintf(`{"mldsa44":"%s","public":"%s","scheme":"ed25519"}`, digest, keyOf(args[0]).Public)
 	case kind == 'k' && len(args) == 1:
 		return fmt.Sprintf(`{"public":"%s","scheme":"ed25519"}`, keyOf(args[0]).Public)
 	case kind == 'i' && len(args) == 1:
@@ -88,7 +97,11 @@ func (t thief) envelope(payload string, labels []string) string {
 	message := string(envelope{payload: []byte(payload)}.message())
 	var signatures []string
 	for _, label := range labels {
-		signatures = append(signatures, fmt.Sprintf(`{"keyid":"%s","sig":"%s"}`, keyOf(label).ID(), encode(t.sign(label, message))))
+		second := ""
+		if signature := t.signSecond(label, message); signature != nil {
+			second = `"mldsa44":"` + encode(signature) + `",`
+		}
+		signatures = append(signatures, fmt.Sprintf(`{"keyid":"%s",%s"sig":"%s"}`, keyOf(label).ID(), second, encode(t.sign(label, message))))
 	}
 	slices.Sort(signatures)
 	return fmt.Sprintf(`{"payload":"%s","payloadType":"%s","signatures":[%s]}`,
@@ -103,8 +116,36 @@ func (t thief) checkpoint(entry string, seconds uint64, witnesses []string) stri
 	for _, name := range witnesses {
 		message := fmt.Sprintf("cosignature/v1\ntime %d\n%s", seconds, text)
 		note += t.noteLine("acme.example/"+name, name+"/witness", "\x04", binary.BigEndian.AppendUint64(nil, seconds), message)
+		note += t.secondLines(name, seconds, root)
 	}
 	return note
+}
+
+// secondLines returns a hybrid witness's key line and ML-DSA line.
+func (t thief) secondLines(witness string, seconds uint64, root []byte) string {
+	name, time := "acme.example/"+witness, string(binary.BigEndian.AppendUint64(nil, seconds))
+	message := fmt.Sprintf("subtree/v1\n\x00%c%s%s%c%s%s\x02%s",
+		len(name), name, time, len(thiefsOrigin), thiefsOrigin, make([]byte, 15), root)
+	second := string(t.signSecond(witness+"/witness", message))
+	if second == "" {
+		return ""
+	}
+	key, signature := second[:mldsa.MLDSA44PublicKeySize], second[mldsa.MLDSA44PublicKeySize:]
+	line := func(kind, content string) string {
+		return "— " + name + " " + encode(append(hashOf(name + "\n" + kind + key)[:4], content...)) + "\n"
+	}
+	return line("\xffquorumseal.dev/key", key) + line("\x06", time+signature)
+}
+
+func (t thief) signSecond(label, message string) []byte {
+	if t.second == nil {
+		return nil
+	}
+	return t.second(label, message)
+}
+
+func secondSecretOf(label string) *mldsa.PrivateKey {
+	return must(mldsa.NewPrivateKey(mldsa.MLDSA44(), hashOf("second "+label)))
 }
 
 func (t thief) noteLine(name, label, kind string, time []byte, message string) string {
