@@ -39,13 +39,13 @@ class MemberDirectory:
     def __init__(self, snapshot: MembershipSnapshot, state: LogState | None) -> None:
         self.snapshot, self.state = snapshot, state
         self.blocked = frozenset[str]() if state is None else state.blocked
-        listed = defaultdict[str, set[str]](set)
+        self._keys = defaultdict[str, set[Key]](set)
         if state is not None:
             for signer in (*state.root.signers, *state.policy.signers):
-                listed[signer.name].update(key.id for key in signer.keys)
+                self._keys[signer.name].update(signer.keys)
             for agent in agent_keys_of(state.policy):
-                listed[agent.name].add(agent.key.id)
-        self.listed = {name: frozenset(keys) for name, keys in listed.items()}
+                self._keys[agent.name].add(agent.key)
+        self.listed = {name: frozenset(key.id for key in keys) for name, keys in self._keys.items()}
         """The IDs of the signing keys and agent keys that the policy lists for each name."""
         credentials = snapshot.credentials.items()
         self.active_credentials = {name: entry for name, entry in credentials if not self._has_ended(entry)}
@@ -127,8 +127,10 @@ class MemberDirectory:
         had, has = credential.had or frozenset(), self.listed.get(credential.name)
         if has is None:
             return credential.had is not None
-        brought = {key.id for key in keys_of(credential.enrollment)}
-        is_settled = not has <= had or (bool(brought) and brought <= has)
+        # Whole keys are compared, because an enrollment may only add second keys to keys that are listed.
+        enrolled = {*keys_of(credential.enrollment)}
+        is_settled = not has <= had or (bool(enrolled) and enrolled <= self._keys[credential.name])
+        brought = {key.id for key in enrolled}
         return is_settled or not {credential.key.id, *brought}.isdisjoint(self.blocked | (had - has))
 
 

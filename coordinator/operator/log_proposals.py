@@ -3,6 +3,7 @@
 
 import os
 from datetime import UTC, datetime
+from pathlib import Path
 
 from coordinator.log.head import load_head
 from coordinator.membership.operator_changes import put_drafted
@@ -12,7 +13,7 @@ from quorumseal.cli.prompts import read_passphrase
 from quorumseal.errors import QuorumsealError
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.key_loader import create_key_file
+from quorumseal.keys.key_loader import add_second_key, create_key_file
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 
 
@@ -27,6 +28,16 @@ def make_log_key(settings: CoordinatorSettings) -> str:
     create_key_file(
         settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
     )
+    return _give_to_service(settings, name)
+
+
+def make_hybrid(settings: CoordinatorSettings, source: str) -> str:
+    """Add a second-key file in the data directory to a classical key, and return the ``log_key`` value."""
+    hybrid = add_second_key(source, settings.directory.path.absolute())
+    return source if hybrid == source else _give_to_service(settings, Path(hybrid).name)
+
+
+def _give_to_service(settings: CoordinatorSettings, name: str) -> str:
     # The service runs as an unprivileged user, which must be able to read files that root created.
     if os.geteuid() == 0:
         directory = settings.directory.path.stat()

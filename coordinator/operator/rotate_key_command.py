@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from coordinator.operator.log_proposals import make_log_key, propose_log
+from coordinator.operator.log_proposals import make_hybrid, make_log_key, propose_log
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
@@ -22,7 +22,7 @@ from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.key_loader import resolve_source
+from quorumseal.keys.key_loader import read_public_key, resolve_source
 from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
@@ -73,9 +73,10 @@ def _propose(
         source = resolve_source(given, Path.cwd())
     else:
         source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
-    key = Key.of(settings.open_log_key(source).public)
-    if key.id in {key.id for key in state.policy.keys}:
+    if settings.open_log_key(source).public.id in {key.id for key in state.policy.keys}:
         raise UserFacingError("usage.arguments", "The policy already lists that key", "Use a different key.")
+    source = make_hybrid(settings, source)
+    key = Key.of(read_public_key(settings.source_of(source)))
     # Update the settings first, so that the administrators never approve a key that the coordinator lacks.
     other_keys = [log_key for log_key in settings.log_key if log_key != source]
     change_setting(settings.directory, "log_key", [*other_keys, source])

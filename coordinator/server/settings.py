@@ -11,11 +11,11 @@ import os
 import re
 import socket
 from argparse import ArgumentParser
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 from coordinator.process.logging_setup import LoggingFormat
 from quorumseal.errors import UserFacingError
@@ -75,6 +75,9 @@ def find_free_port(listen: str) -> int:
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server((host, port_of(listen)), family=family) as probe:
         return int(probe.getsockname()[1])
+
+
+_Loaded = TypeVar("_Loaded")
 
 
 class DataDirectory(Frozen):
@@ -163,19 +166,23 @@ class CoordinatorSettings(Frozen):
         source = self.source_of(log_key)
         return not source.startswith(SSH_AGENT) and not os.path.lexists(source)
 
-    def _require_source(self, log_key: str) -> str:
+    def _load(self, log_key: str, read: Callable[[str], _Loaded]) -> _Loaded:
+        """Read a log key with ``read``, and tell the operator what to do if the key is lost or damaged."""
+        next_step = "Restore the key, or correct the log_key setting. If the key is lost, propose a new log:"
+        command = "quorumseal coordinator restore FILE status.json --new-log"
         if self.is_missing(log_key):
-            raise UserFacingError(
-                "usage.settings",
-                f"The log key {shell_quote(self.source_of(log_key))} does not exist",
-                "Restore the key, or correct the log_key setting. If the key is lost, propose a new log:",
-                command="quorumseal coordinator restore FILE status.json --new-log",
-            )
-        return self.source_of(log_key)
+            reason = f"The log key {shell_quote(self.source_of(log_key))} does not exist"
+            raise UserFacingError("usage.settings", reason, next_step, command=command)
+        try:
+            return read(self.source_of(log_key))
+        except UserFacingError as error:
+            if error.code == "key.second_key":
+                error.next_step, error.command = next_step, command
+            raise
 
     def open_log_key(self, log_key: str) -> PrivateKey:
         """Load the private key for a ``log_key`` value, and check that it is an Ed25519 key."""
-        key = unlock_key(self._require_source(log_key), self.passphrase_file)
+        key = self._load(log_key, lambda source: unlock_key(source, self.passphrase_file))
         if key.public.scheme is not Scheme.ED25519:
             reason = f"{shell_quote(log_key)} cannot be the log key, because it is not a plain Ed25519 key"
             raise UserFacingError("usage.settings", reason, "Use a different key.")
@@ -183,7 +190,7 @@ class CoordinatorSettings(Frozen):
 
     def public_log_keys(self) -> list[Key]:
         """Return the public keys of all configured log keys, in the order of the ``log_key`` setting."""
-        return [Key.of(read_public_key(self._require_source(source))) for source in self.log_key]
+        return [Key.of(self._load(source, read_public_key)) for source in self.log_key]
 
 
 def read_settings(directory: DataDirectory) -> CoordinatorSettings:

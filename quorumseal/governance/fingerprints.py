@@ -5,6 +5,6 @@ from quorumseal.kernel.signers import Key, load_key
 
 
 def fingerprint(key: Key) -> str:
-    """Return a key's fingerprint as ``ssh-add -l`` prints it, or the key's ID if it cannot be loaded."""
+    """Return a key's fingerprint (which covers its second key), or the key's ID if it cannot be loaded."""
     loaded = load_key(key)
     return key.id if loaded is None else loaded.fingerprint

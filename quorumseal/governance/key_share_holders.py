@@ -10,6 +10,7 @@ from holding enough shares to sign.
 from collections.abc import Iterable, Iterator, Sequence
 
 from quorumseal.errors import BadSignatureError
+from quorumseal.frozen import replace
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.governance.report_types import PolicyNotice, invalid, notice, unsafe
 from quorumseal.governance.satisfiability import rules_for
@@ -34,8 +35,14 @@ def share_confirmation_message(
 
 
 def agents_of(names: Iterable[str], policy: Policy) -> tuple[AgentKey, ...]:
-    """Return the agent keys of the named signers, sorted by name. Signers without an agent are skipped."""
-    agents = {key.name: key for key in agent_keys_of(policy)}
+    """Return the agent keys of the named signers, sorted by name. Signers without an agent are skipped.
+
+    The second keys are left out. A share is encrypted to the agent's Ed25519 key, so an agent that gains a
+    second key keeps its share.
+    """
+    agents = {
+        agent.name: replace(agent, key=replace(agent.key, mldsa44=None)) for agent in agent_keys_of(policy)
+    }
     return tuple(agents[name] for name in sorted(agents.keys() & names))
 
 
@@ -104,7 +111,7 @@ def find_holder_warnings(earlier: Sequence[Policy], policy: Policy) -> Iterator[
     if not all(map(has_readable_settings, earlier)):
         yield notice("earlier_holders_unknown")
     departed, lowest_threshold = find_old_shares([*earlier, policy], holders.key)
-    staying = {*agents_of(was.names, current)} & {*agent_keys_of(policy)}
+    staying = {*agents_of(was.names, current)} & {*agents_of(was.names, policy)}
     if len(staying) < was.needed or len(holders.names) < holders.needed:
         yield notice("too_few_shares_remain")
     elif len(departed) >= lowest_threshold:

@@ -94,7 +94,7 @@ def draft_change(
         if old.signing.get(name) and name in config.without_keys:
             continue
         if enrollment := _choose(name, enrollments, options, old, revoking, context):
-            _check_enrollment_confirmed(enrollment, signing.get(name, ()), options)
+            _check_enrollment_confirmed(enrollment, signing.get(name, ()), agents.get(name), options)
             signing[name] = _with_enrolled(
                 signing.get(name, ()), enrollment, has_lost=_has_lost(name, old, revoking)
             )
@@ -259,7 +259,8 @@ def _choose(
         key_ids, voucher = {key.id for key in enrollment.keys}, enrollment.voucher
         is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own
         is_invited = voucher.id not in context.owners and (is_named or lacks_keys)
-        if (is_vouched or is_invited) and not key_ids & barred and not key_ids <= own:
+        is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
+        if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
             candidates[enrollment.keys] = enrollment
     picked = [candidates[keys] for keys in candidates if options.confirmed & set(map(fingerprint, keys))] or [
         *candidates.values()
@@ -270,29 +271,41 @@ def _choose(
 
 
 def _check_enrollment_confirmed(
-    enrollment: Enrollment, current: tuple[Key, ...], options: PolicyEditOptions
+    enrollment: Enrollment, current: tuple[Key, ...], agent: Key | None, options: PolicyEditOptions
 ) -> None:
     """Refuse to list keys with ``--yes`` if only the coordinator claims that they belong to the signer.
 
     Every key in an enrollment has signed it, so one key that is known to be genuine vouches for the rest.
+    If the signer has or gains a hybrid key, a classical key alone cannot vouch for an agent's enrollment.
+    Otherwise, an attacker who forges classical signatures could enroll hybrid keys of their own.
     """
-    confirmed = options.confirmed & {*map(fingerprint, enrollment.keys)}
-    if options.is_unattended and not (confirmed or {enrollment.voucher, enrollment.key} & {*current}):
+    if not options.is_unattended:
+        return
+    known = {key for key in enrollment.keys if fingerprint(key) in options.confirmed}
+    known |= {*current} & {enrollment.voucher, enrollment.key}
+    if not known:
         raise PolicyError("enrollment.uncompared", "enrollment_unconfirmed", name=enrollment.name)
+    if agent is not None and agent == enrollment.agent_key:
+        known.add(agent)
+    involves_hybrid = any(key.is_hybrid for key in (*enrollment.keys, *current, *filter(None, [agent])))
+    if enrollment.agent_key and involves_hybrid and not any(key.is_hybrid for key in known):
+        raise PolicyError("enrollment.uncompared", "enrollment_only_classical", name=enrollment.name)
 
 
 def _with_enrolled(current: tuple[Key, ...], enrollment: Enrollment, *, has_lost: bool) -> tuple[Key, ...]:
     """Return a signer's keys after an enrollment, with the primary key first.
 
-    Spare keys remain listed when the primary key is rotated or lost.
+    Spare keys remain listed when the primary key is rotated or lost. A key that is enrolled again with a new
+    second key replaces its old listing, so the old second key is no longer valid.
     """
     new = () if enrollment.key is None else (enrollment.key,)
+    enrolled = {key.id: key for key in new}
     if enrollment.agent_key is None:  # This enrolls a passkey, which replaces only another passkey.
         keys = (*(key for key in current if not key.is_passkey), *new)
     elif enrollment.voucher in current and enrollment.is_spare:
         keys = (*current, *new)
-    elif enrollment.voucher in current or enrollment.key in current or has_lost:
+    elif enrollment.voucher in current or any(key.id in enrolled for key in current) or has_lost:
         keys = (*new, *(key for key in current if key != enrollment.voucher))
     else:
         keys = new
-    return tuple(dict.fromkeys(keys))[:MAX_KEYS_PER_SIGNER]
+    return tuple(dict.fromkeys(enrolled.get(key.id, key) for key in keys))[:MAX_KEYS_PER_SIGNER]

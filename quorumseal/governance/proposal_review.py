@@ -205,7 +205,7 @@ def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[Po
     before, after = keyring_of(state.policy), keyring_of(policy)
     for name in after.signing:
         for key in after.keys_of(name):
-            if key.id in context.owners and key not in before.keys_of(name):
+            if key.id in context.owners and all(key.id != own.id for own in before.keys_of(name)):
                 yield notice("key_reused", name=name, former_owner=context.owners[key.id][0], key=key)
 
 

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Opens a private key from its key source, which is the string that identifies a key in settings and options.
 
-A key source has one of three forms:
+A key source has one of four forms:
 
 * The path of a key file.
 * ``ssh-agent:`` followed by a fingerprint, as shown by ``ssh-add -l``.
 * The URI of a key in a key management service, followed by ``#`` and the path of the public key.
+* The path of a second-key file, which names a source in one of the other forms and makes that key hybrid.
+
+Because the second-key file is itself the source, losing the file can never result in a classical signature.
 """
 
 import os
@@ -17,10 +20,25 @@ from typing import Final
 
 from quorumseal.cli.prompts import read_passphrase
 from quorumseal.errors import UserFacingError
-from quorumseal.keys.key_files import read_key_file, read_secret, write_key_file
+from quorumseal.frozen import replace
+from quorumseal.keys.key_files import (
+    SECOND_KEY_SUFFIX,
+    read_key_file,
+    read_second_key_file,
+    read_secret,
+    write_key_file,
+    write_second_key_file,
+)
 from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.ed25519 import SECRET_BYTES
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PrivateKey, PublicKey
+from quorumseal.proofs.signatures.keys import (
+    Ed25519PrivateKey,
+    HybridPrivateKey,
+    MlDsaPrivateKey,
+    PrivateKey,
+    PublicKey,
+)
+from quorumseal.proofs.signatures.mldsa44 import SEED_BYTES
 from quorumseal.terminal.untrusted_text import shell_quote
 
 SSH_AGENT: Final = "ssh-agent:"
@@ -39,11 +57,28 @@ def resolve_source(text: str, directory: Path) -> str:
     return str(directory.absolute() / os.path.expanduser(text.removesuffix(".pub")))
 
 
+def split_source(source: str) -> tuple[str, MlDsaPrivateKey | None]:
+    """Return the first key's source and the second key if ``source`` is a second-key file.
+
+    Any other source is returned unchanged, with None.
+    """
+    if not source.endswith(SECOND_KEY_SUFFIX):
+        return source, None
+    first, second = read_second_key_file(source)
+    return resolve_source(first, Path(source).parent), second
+
+
 def open_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
     """Open the key that a key source identifies. ``passphrase`` is called only if a passphrase is needed.
 
     If the source is an encrypted OpenSSH key file and the ssh-agent has that key, the ssh-agent signs.
     """
+    first, second = split_source(source)
+    key = _open_first_key(first, passphrase)
+    return key if second is None else HybridPrivateKey(key, second)
+
+
+def _open_first_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
     if source.startswith(SSH_AGENT):
         return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add")
     if source.startswith(SERVICES):
@@ -61,7 +96,7 @@ def unlock_key(source: str, passphrase_file: Path | None) -> PrivateKey:
     """Open a key with the passphrase in ``passphrase_file``, or else prompt the user up to three times."""
     if passphrase_file is not None:
         return open_key(source, lambda: read_secret(str(passphrase_file)).split(b"\n")[0].removesuffix(b"\r"))
-    prompt = f"Enter the passphrase for {shell_quote(source)}: "
+    prompt = f"Enter the passphrase for {shell_quote(split_source(source)[0])}: "
     for _ in range(_MAX_PASSPHRASE_TRIES - 1):
         try:
             return open_key(source, partial(read_passphrase, None, prompt))
@@ -79,23 +114,46 @@ def open_unencrypted_key(path: Path) -> PrivateKey:
         reason = f"{shell_quote(str(path))} has a passphrase, but this key must be usable without a prompt"
         raise UserFacingError("key.unusable", reason, "In the settings, specify a key without a passphrase.")
 
-    return read_key_file(str(path)).open(refuse)
+    return open_key(str(path), refuse)
 
 
 def read_public_key(source: str) -> PublicKey:
     """Return the public key for a key source, without needing a passphrase or a touch of a security key."""
-    if source.startswith(SERVICES):
+    first, second = split_source(source)
+    if first.startswith(SERVICES):
         from quorumseal.keys.kms import read_kms_public_key
 
-        return read_kms_public_key(source)
-    return open_key(source, bytes).public if source.startswith(SSH_AGENT) else read_key_file(source).public
+        public = read_kms_public_key(first)
+    else:
+        public = (open_key(first, bytes) if first.startswith(SSH_AGENT) else read_key_file(first)).public
+    return public if second is None else replace(public, mldsa44=second.digest)
 
 
-def create_key_file(path: str, passphrase: bytes | None) -> PrivateKey:
-    """Generate an Ed25519 key, and save it in a new file that only its owner can read."""
+def create_key_file(path: str, passphrase: bytes | None, *, is_hybrid: bool = True) -> PrivateKey:
+    """Generate an Ed25519 key, by default with a second key, in a new file that only its owner can read."""
     key = Ed25519PrivateKey(os.urandom(SECRET_BYTES))
-    write_key_file(path, key, passphrase)
-    return key
+    second = _new_second_key() if is_hybrid else None
+    write_key_file(path, key, passphrase, second)
+    return key if second is None else HybridPrivateKey(key, second)
+
+
+def add_second_key(source: str, directory: Path) -> str:
+    """Return the source of a hybrid form of a key, creating a second-key file in ``directory`` if needed.
+
+    An existing second-key file is reused, because an interrupted command may already have enrolled it.
+    """
+    public = read_public_key(source)
+    if public.is_hybrid:
+        return source
+    path = str(directory / (public.id.partition(":")[2][:16] + SECOND_KEY_SUFFIX))
+    if not os.path.lexists(path):
+        write_second_key_file(path, source.removeprefix(f"{directory}/"), _new_second_key())
+    return path
+
+
+def _new_second_key() -> MlDsaPrivateKey:
+    # The seed must be random. If it were derived from the first key, breaking that key would reveal both.
+    return MlDsaPrivateKey(os.urandom(SEED_BYTES))
 
 
 def find_own_keys() -> list[str]:

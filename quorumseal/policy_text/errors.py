@@ -83,6 +83,9 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
         'Ask {name} which fingerprints "join" displayed, and add --key with one that only their set has.'),
     "enrollment_unconfirmed": ("Only the coordinator claims that the enrolled keys belong to {name}",
         'Ask {name} for the fingerprint that "join" displayed, and add --key FINGERPRINT.'),
+    "enrollment_only_classical": ("Only a classical key confirms that the enrolled keys belong to {name}, "
+        "and a quantum computer could forge its signature",
+        "Ask {name} for the fingerprint of their agent key, and add --key FINGERPRINT."),
     "confirmed_key_missing": ("The proposed policy does not list the key {fingerprint:quoted}",
         "Check the fingerprint with the key's owner again. If it is correct, warn the other signers."),
 
@@ -94,6 +97,8 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "hidden_content": ("The proposal cannot be displayed in full, because it contains data that policy.toml "
         "cannot express", _DO_NOT_SIGN),
     "unsupported_key": ("The proposal lists a key that this version of Quorumseal cannot use", _DO_NOT_SIGN),
+    "second_key_reused": ("The proposal lists a second key that was replaced or belonged to another key, so "
+        "a thief may have it", _DO_NOT_SIGN),
     "key_revoked_twice": ("The proposal revokes the same key twice", _DO_NOT_SIGN),
     "revocation_weakened": ("The proposal would make signatures by a revoked key valid again", _DO_NOT_SIGN),
     "not_sponsored": ("No policy administrator has signed this proposal, and the coordinator itself may only "

@@ -140,7 +140,9 @@ def _needs_to_enroll(agent: Agent) -> bool:
 
 
 def _is_listed(agent: Agent, state: LogState) -> bool:
-    return own_keys(agent)[-1] == keyring_of(state.policy).agents.get(agent.settings.name)
+    # Only the IDs are compared, because "key rotate" adds a second key before the policy lists it.
+    listed = keyring_of(state.policy).agents.get(agent.settings.name)
+    return listed is not None and listed.id == own_keys(agent)[-1].id
 
 
 def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:

@@ -5,13 +5,22 @@ import os
 from argparse import ArgumentParser
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from quorumseal.cli.prompts import ask, can_ask, read_passphrase
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.key_loader import create_key_file, find_own_keys, read_public_key, resolve_source
+from quorumseal.keys.key_loader import (
+    SERVICES,
+    SSH_AGENT,
+    add_second_key,
+    create_key_file,
+    find_own_keys,
+    read_public_key,
+    resolve_source,
+)
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -20,12 +29,21 @@ from quorumseal.rules.proposals import Enrollment
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
 
+_SECOND_KEY_CHOICES: Final = {
+    "1 Hybrid": "Your signatures are post-quantum. You need both the device and a file on this computer to "
+    "sign. If you lose the file and its backup, the administrators must enroll you again.",
+    "2 Classical": "The device alone is enough, but a release or policy that needs your signature is not "
+    "post-quantum. Users who require post-quantum proofs refuse that release, or every release under that "
+    "policy. If a new root of trust needs your signature, they also need a new trust file.",
+}
+
 
 class KeySelectionOptions:
     """The options that ``add_key_options`` adds."""
 
     key: str | None
     new_key: bool
+    classical: bool
     passphrase_file: str | None
     no_passphrase: bool
 
@@ -35,6 +53,7 @@ class KeyOptions(Frozen):
 
     source: str | None
     is_new: bool
+    is_classical: bool
     passphrase_file: Path | None
     no_passphrase: bool
 
@@ -43,6 +62,7 @@ class KeyOptions(Frozen):
         return cls(
             source=options.key and resolve_source(options.key, Path.cwd()),
             is_new=options.new_key,
+            is_classical=options.classical,
             passphrase_file=Path(options.passphrase_file).absolute() if options.passphrase_file else None,
             no_passphrase=options.no_passphrase,
         )
@@ -62,26 +82,41 @@ def add_key_options(parser: ArgumentParser) -> None:
     key, passphrase = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
     key.add_argument("--key", metavar="SOURCE", help="a key file, an ssh-add -l fingerprint, or ADDRESS#PEM")
     key.add_argument("--new-key", action="store_true", help="create a key in the agent home directory")
+    add_classical_option(parser)
     passphrase.add_argument("--passphrase-file", metavar="FILE", help="always read the passphrase from FILE")
     passphrase.add_argument("--no-passphrase", action="store_true", help="store a new key unencrypted")
 
 
+def add_classical_option(parser: ArgumentParser) -> None:
+    """Add the option that declines the second key of a signing key."""
+    parser.add_argument("--classical", action="store_true", help="do not add a post-quantum second key")
+
+
 def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool) -> ChosenKey:
     """Return the key that ``--key`` specifies, one of the user's SSH keys, or a new key in ``new_file``."""
-    if choice.source is not None:
-        read_public_key(choice.source)
-        return ChosenKey(choice.source)
-    own = [] if choice.is_new else find_own_keys()
+    own = [] if choice.is_new or choice.source else find_own_keys()
     if own and is_forwarded():
         warning = "Your ssh-agent is forwarded, so this computer's administrators can sign with your keys."
         screen.say(Severity.WARNING, warning)
-    chosen = (own[0] if yes else _ask_which(own, screen)) if own else None
-    return ChosenKey(chosen) if chosen else make_key(choice, new_file)
+    chosen = (own[0] if yes else _ask_which(own, screen)) if own else choice.source
+    if chosen is None:
+        return make_key(choice, new_file)
+    public = read_public_key(chosen)
+    is_hardware = not public.is_plain or chosen.startswith((SSH_AGENT, *SERVICES))
+    may_decline = is_hardware and not yes and can_ask()
+    if public.is_hybrid or choice.is_classical or (may_decline and not _wants_second_key(screen)):
+        return ChosenKey(chosen)
+    source = add_second_key(chosen, new_file.parent)
+    screen.say(Severity.FACT, "Your key now has a second, post-quantum key. You cannot sign without it.")
+    screen.command("Back up this file:", shell_quote(source))
+    return ChosenKey(source)
 
 
 def make_key(choice: KeyOptions, file: Path) -> ChosenKey:
     """Create a key file. An existing file is reused, because an earlier run may have enrolled its key."""
-    made = None if os.path.lexists(file) else create_key_file(str(file), _new_passphrase(choice))
+    if os.path.lexists(file):
+        return ChosenKey(str(file))
+    made = create_key_file(str(file), _new_passphrase(choice), is_hybrid=not choice.is_classical)
     return ChosenKey(str(file), made)
 
 
@@ -105,6 +140,14 @@ def _ask_which(sources: list[str], screen: Screen) -> str | None:
     while (answer := ask('Type a number or "n", or press Enter for key 1: ').lower()) not in answers:
         pass
     return answers[answer]
+
+
+def _wants_second_key(screen: Screen) -> bool:
+    screen.line("Your key's device cannot make post-quantum signatures. Add a second key in a file?")
+    screen.facts(_SECOND_KEY_CHOICES.items())
+    while (answer := ask("Type 1 or 2, or press Enter for a hybrid key: ")) not in ("", "1", "2"):
+        pass
+    return answer != "2"
 
 
 def _new_passphrase(choice: KeyOptions) -> bytes | None:

@@ -278,7 +278,10 @@ def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
     the new policy.
     """
     sources = filter(None, (agent.settings.key, agent.settings.next_key))
-    return [source for source in sources if find_key(source) in listed]
+    found = [source for source in sources if find_key(source) in listed]
+    if not found:
+        agent.find_listed_key(agent.state)  # If the user's key is unusable, this raises the specific error.
+    return found
 
 
 def _since_option(since: datetime | None) -> str:

@@ -12,16 +12,30 @@ from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.key_loader import read_public_key, resolve_source, unlock_key
+from quorumseal.keys.key_loader import (
+    add_second_key,
+    open_unencrypted_key,
+    read_public_key,
+    resolve_source,
+    unlock_key,
+)
 from quorumseal.policy_text.formatting import root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organization.key_selection import ChosenKey, KeyOptions, find_key, make_key, sign_enrollment
+from signer_agent.organization.key_selection import (
+    ChosenKey,
+    KeyOptions,
+    add_classical_option,
+    choose_key,
+    find_key,
+    sign_enrollment,
+)
 from signer_agent.organization.screens import TRANSFER_HINT, open_screen
 
 ABOUT = """\
@@ -29,7 +43,10 @@ Replace your signing key, or add a spare key.
 
 Your current key vouches for the new key, and remains valid until the policy
 administrators have added the new key to the policy. If your key was stolen,
-use "quorumseal key block" instead."""
+use "quorumseal key block" instead.
+
+The new key is hybrid (post-quantum), and your agent key becomes hybrid too.
+To add a second key to your current classical key, specify it with --key."""
 
 
 class Options(AgentOptions, YesOption):
@@ -37,6 +54,7 @@ class Options(AgentOptions, YesOption):
 
     key: str | None
     spare: bool
+    classical: bool
     no_passphrase: bool
 
 
@@ -45,6 +63,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--key", metavar="SOURCE", help="use a key file, fingerprint, or ADDRESS#PEM (default: create a key)")
     add("--spare", action="store_true", help="add the key as a spare, and keep your current key")
     add("--no-passphrase", action="store_true", help="store a new key unencrypted")
+    add_classical_option(parser)
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -56,62 +75,74 @@ def run(options: Options) -> int:
         if current.id in state.blocked:
             reason = "Your key is blocked, so it cannot vouch for a new key"
             raise UserFacingError("key.blocked", reason, "Get a new invitation, and join with a new --home.")
-        chosen = (
-            ChosenKey(resolve_source(options.key, Path.cwd()))
-            if options.key
-            else _make_key(agent, current, is_spare=options.spare, no_passphrase=options.no_passphrase)
-        )
+        chosen = _choose_key(agent, current, options, screen)
         source, new = chosen.source, Key.of(read_public_key(chosen.source))
-        if new.id in {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}:
+        own = keyring_of(state.policy).signing[agent.settings.name]
+        gains_second_key = new.is_hybrid and replace(new, mldsa44=None) in own
+        taken = {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}
+        if new.id in taken and not gains_second_key:
             reason = "The policy already lists that key, or has revoked it"
             raise UserFacingError("key.taken", reason, "Specify a different key with --key.")
+        agent_file = Path(add_second_key(str(agent.settings.agent_key), agent.home.directory))
+        agent_key = fingerprint(Key.of(read_public_key(str(agent_file))))
         screen.say(Severity.WAITING, "Add a spare key?" if options.spare else "Replace your signing key?")
-        screen.facts([("Current key", fingerprint(current)), ("New key", fingerprint(new))])
+        screen.facts(
+            [("Current key", fingerprint(current)), ("New key", fingerprint(new)), ("Agent key", agent_key)]
+        )
         confirm(yes=options.yes)
-        _enroll(agent, chosen, current, is_spare=options.spare)
+        _enroll(agent, chosen, current, agent_file, is_spare=options.spare)
         if options.json:
-            print_json({"done": True, "key": fingerprint(new), "source": source})
+            print_json({"done": True, "key": fingerprint(new), "agent_key": agent_key, "source": source})
         else:
             _draw_enrolled(agent, state, source, is_spare=options.spare)
     return ExitCode.DONE
 
 
-def _make_key(agent: Agent, current: Key, *, is_spare: bool, no_passphrase: bool) -> ChosenKey:
-    """Create the new key file, named after the key that it replaces or, for a spare, the current policy.
+def _choose_key(agent: Agent, current: Key, options: Options, screen: Screen) -> ChosenKey:
+    """Return the key that ``--key`` specifies, or else create a key file.
 
-    Running the command again then reuses the same file, while a later rotation creates a different file.
+    The file is named after the key that it replaces or, for a spare, the current policy. Running the command
+    again then reuses the same file, while a later rotation creates a different file.
     """
-    follows = (agent.state.policy.digest if is_spare else current.id).partition(":")[2][:8]
+    follows = (agent.state.policy.digest if options.spare else current.id).partition(":")[2][:8]
     choice = KeyOptions(
-        source=None, is_new=True, passphrase_file=agent.settings.passphrase_file, no_passphrase=no_passphrase
+        source=options.key and resolve_source(options.key, Path.cwd()),
+        is_new=True,
+        is_classical=options.classical,
+        passphrase_file=agent.settings.passphrase_file,
+        no_passphrase=options.no_passphrase,
     )
-    return make_key(choice, agent.home.directory / f"{'spare' if is_spare else 'signing'}-{follows}.key")
+    file = agent.home.directory / f"{'spare' if options.spare else 'signing'}-{follows}.key"
+    return choose_key(choice, file, screen, yes=options.yes)
 
 
-def _enroll(agent: Agent, chosen: ChosenKey, current: Key, *, is_spare: bool) -> None:
-    settings, source = agent.settings, chosen.source
-    current_key = agent.open_signing_key()
-    keys = [current_key, chosen.made or unlock_key(source, settings.passphrase_file), agent.agent_key]
+def _enroll(agent: Agent, chosen: ChosenKey, current: Key, agent_file: Path, *, is_spare: bool) -> None:
+    settings, source = replace(agent.settings, agent_key=agent_file), chosen.source
+    keys = [chosen.made or unlock_key(source, settings.passphrase_file), open_unencrypted_key(agent_file)]
     enrollment = Enrollment(
         organisation=settings.organisation,
         name=settings.name,
-        key=Key.of(keys[1].public),
-        agent_key=Key.of(keys[2].public),
+        key=Key.of(keys[0].public),
+        agent_key=Key.of(keys[1].public),
         voucher=current,
         is_spare=is_spare,
     )
-    # Save the new key's location first, because the enrollment may succeed even if the response is lost.
-    if not is_spare:
+    # If the current key only gains a second key, the hybrid signature includes the current key's signature.
+    vouchers = [] if current.id == keys[0].public.id else [agent.open_signing_key()]
+    # Save the new keys' locations first, because the enrollment may succeed even if the response is lost.
+    if not (is_spare and vouchers):
         has_taken_over = settings.next_key is not None and find_key(settings.next_key) == current
-        agent.home.write_settings(
-            replace(settings, key=settings.next_key if has_taken_over else settings.key, next_key=source)
+        settings = replace(
+            settings, key=settings.next_key if has_taken_over else settings.key, next_key=source
         )
-    agent.transport.enroll(sign_enrollment(enrollment, keys))
+    agent.home.write_settings(settings)
+    agent.transport.enroll(sign_enrollment(enrollment, [*vouchers, *keys]))
 
 
 def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool) -> None:
     screen = open_screen(as_json=False)
     screen.say(Severity.WAITING, f"The new key is enrolled. It must be approved by {root_text(state.root)}.")
+    screen.add("Read the fingerprints of the new key and the agent key to the administrators.")
     if is_spare:
         screen.add(f"Store the spare key separately from this computer: {shell_quote(source)}")
     if agent.is_air_gapped:

@@ -21,7 +21,7 @@ from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
-from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key
+from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.times import day_text
@@ -76,10 +76,10 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
     if settings.passphrase_file is not None:
         read_secret(str(settings.passphrase_file))
     for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
-        public = read_public_key(source)
-        if not public.is_plain or source.startswith(SERVICES):
+        public, (first, _) = read_public_key(source), split_source(source)
+        if not public.is_plain or first.startswith(SERVICES):
             open_key(source, bytes)  # This raises an error if the ssh-agent or the KMS cannot use the key.
-        if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
+        if (first.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
             message = "Your ssh-agent may be forwarded, so the root user on this computer could sign as you"
             yield warning(message, "Sign on the computer that has the key.")
         yield passed_check(f"The key {shell_quote(source)} is available")
@@ -128,6 +128,7 @@ def _examine_key_status(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
+    agent.check_agent_key()
     if find_witness_name(agent.state, agent.agent_key) is None:
         yield passed_check("Your agent is not a witness")
     elif agent.home.is_running:

@@ -18,7 +18,7 @@ from typing import Final
 from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
 from quorumseal.proofs.strict_json.parser_and_writer import DEFAULT_MAX_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import load_ceremony
@@ -112,6 +112,7 @@ class KeyShareHolder:
 
     def __init__(self, host: AgentHost, now: Callable[[], datetime]) -> None:
         key = host.agent_key
+        key = key.first if isinstance(key, HybridPrivateKey) else key
         if not isinstance(key, Ed25519PrivateKey):
             raise ThresholdKeyError("a key share requires an agent key that is an Ed25519 key in a file")
         self._host, self._now, self._key = host, now, key

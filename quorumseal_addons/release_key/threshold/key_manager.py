@@ -154,7 +154,7 @@ class ThresholdKeyManager:
         request, record = read_object(call.message, KeyGenerationRequest), Future[bytes]()
         with self._host.log() as (state, _):
             root = agents_of((signer.name for signer in state.root.signers), state.policy)
-        require(any(key.key == Key.of(call.key) for key in root), "caller.not_allowed")
+        require(any(key.key.id == call.key.id for key in root), "caller.not_allowed")
         self._pending[call.caller] = _new_params(state, request.names, request.needed), record
         self._has_work.set()
         return record

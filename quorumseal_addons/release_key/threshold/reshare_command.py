@@ -20,11 +20,10 @@ from quorumseal.governance.key_share_holders import find_old_shares
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.formatting import all_of, holders_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_lookup import all_policies
-from quorumseal.rules.policy_settings import KeyShareHolders
+from quorumseal.rules.policy_settings import KeyShareHolders, agent_keys_of
 from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
@@ -115,8 +114,8 @@ def _agree(
     if not storage.has_agreed(policy, record):
         before, after = {*record.plan.holders}, {*list_holders(policy, holders.names)}
         screen.say(Severity.WAITING, f"Reshare the release key? Afterward, {holders_text(holders)}.")
-        screen.say(Severity.FACT, f"Departing holders: {_agents_text(before - after)}", indent=GAP)
-        screen.say(Severity.FACT, f"New holders: {_agents_text(after - before)}", indent=GAP)
+        screen.say(Severity.FACT, f"Departing holders: {_agents_text(before - after, policies)}", indent=GAP)
+        screen.say(Severity.FACT, f"New holders: {_agents_text(after - before, policies)}", indent=GAP)
         if after - before:
             text = (
                 "Quorumseal cannot confirm who owns these agents. Call the holders to compare fingerprints."
@@ -134,7 +133,8 @@ def _agree(
     return record.plan.needed
 
 
-def _agents_text(holders: Set[Participant]) -> str:
+def _agents_text(holders: Set[Participant], policies: list[Policy]) -> str:
     """List holders with their agent fingerprints, so that the user can detect an attacker's agent."""
-    labels = {f"{holder.name} (agent {fingerprint(Key.of(holder.agent_key))})" for holder in holders}
+    listed = {agent.key.id: agent.key for policy in policies for agent in agent_keys_of(policy)}
+    labels = {f"{holder.name} (agent {fingerprint(listed[holder.agent_key.id])})" for holder in holders}
     return all_of(labels) or "none"
