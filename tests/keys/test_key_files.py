@@ -38,7 +38,7 @@ def test_a_new_key_is_its_owners_alone_and_openssl_reads_it(tmp_path: Path, pass
     assert read_public_key(str(file)) == made.public
     assert open_key(str(file), (lambda: passphrase) if passphrase else never).sign(b"x") == made.sign(b"x")
     pem = run("openssl", "pkey", "-in", file, "-passin", "pass:secret", "-pubout")
-    assert PublicKey.from_pem(pem) == made.public
+    assert PublicKey.from_pem(pem) == made.public.classical
 
 
 def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_path: Path) -> None:
