@@ -77,6 +77,7 @@ complete -c quorumseal -n '__quorumseal_after "verify *"' -l explain -d 'also sh
 complete -c quorumseal -n '__quorumseal_after "verify *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l trust -rF -d 'the file to update (default: trust.json)'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l status -rF -d 'a recent status file (default: download it from status_url)'
+complete -c quorumseal -n '__quorumseal_after "trust update *"' -l require-post-quantum -d 'accept only post-quantum proofs from now on'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l at -x -d 'check validity at this time instead of now'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "request *"' -F
@@ -229,6 +230,7 @@ complete -c quorumseal -n '__quorumseal_after "submit *"' -l home -rF -d 'the ag
 complete -c quorumseal -n '__quorumseal_after "submit *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "join *"' -l key -rF -d 'a key file, an ssh-add -l fingerprint, or ADDRESS#PEM'
 complete -c quorumseal -n '__quorumseal_after "join *"' -l new-key -d 'create a key in the agent home directory'
+complete -c quorumseal -n '__quorumseal_after "join *"' -l classical -d 'do not add a post-quantum second key'
 complete -c quorumseal -n '__quorumseal_after "join *"' -l passphrase-file -rF -d 'always read the passphrase from FILE'
 complete -c quorumseal -n '__quorumseal_after "join *"' -l no-passphrase -d 'store a new key unencrypted'
 complete -c quorumseal -n '__quorumseal_after "join *"' -l code -x -d 'join only if the verification code matches this one from a colleague'
@@ -281,6 +283,7 @@ complete -c quorumseal -n '__quorumseal_after "policy sign *"' -l json -d 'print
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l key -rF -d 'use a key file, fingerprint, or ADDRESS#PEM (default: create a key)'
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l spare -d 'add the key as a spare, and keep your current key'
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l no-passphrase -d 'store a new key unencrypted'
+complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l classical -d 'do not add a post-quantum second key'
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l yes -d 'skip confirmation prompts (does not accept warnings)'
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l home -rF -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '__quorumseal_after "key rotate *"' -l from -rF -d 'air-gapped: read this log export'
