@@ -123,6 +123,21 @@ def test_the_runner_passes_only_the_expected_answer(exit_code: int, printed: str
         assert (ran.returncode, fault in ran.stdout) == (1, True)
 
 
+@pytest.mark.parametrize(
+    ("name", "right", "wrong"),
+    [("V8-every-key-is-hybrid", True, (False, 1, "true")), ("V8-every-key-is-classical", False, (True, 0))],
+)
+def test_the_runner_checks_whether_a_proof_is_reported_as_post_quantum(
+    name: str, right: bool, wrong: tuple[object, ...]
+) -> None:
+    case = RUNNER["read_case"](CONFORMANCE / "cases" / name)
+    printed = {"verified": True, "product": "widget", "version": "1.0", "provisional": False}
+    assert RUNNER["find_fault"](case, 0, json.dumps({**printed, "post_quantum": right})) is None
+    assert RUNNER["find_fault"](case, 0, json.dumps(printed))
+    for value in wrong:
+        assert RUNNER["find_fault"](case, 0, json.dumps({**printed, "post_quantum": value}))
+
+
 @pytest.mark.slow
 def test_the_runner_starts_a_real_verifier_in_each_directory() -> None:
     ran = run("V3-commit-*", "from quorumseal.cli.main import entry; entry()")

@@ -1,79 +1,63 @@
 # SPDX-License-Identifier: Apache-2.0
 """Write all conformance cases and witness logs into the directory given on the command line."""
 
+import argparse
 import json
 import re
-import sys
 from collections.abc import Iterator, Mapping
+from importlib import import_module
 from pathlib import Path
 from typing import Final
 
 from quorumseal.frozen import format_timestamp
 from quorumseal.kernel.policy import Action
-from scripts.cases import (
-    artifacts,
-    ceremonies,
-    command,
-    documents,
-    encodings,
-    keys,
-    logs,
-    proofs,
-    quorums,
-    roots,
-    statuses,
-    verdicts,
-)
-from scripts.cases.scene import ACCEPTED, USAGE, Scene, Table
+from scripts.cases.scene import ACCEPTED, CLASSICAL, POST_QUANTUM, USAGE, Scene
+from scripts.cases.stored_signatures import stored_signatures
 
-CASES: Final = (
-    artifacts,
-    ceremonies,
-    command,
-    documents,
-    encodings,
-    keys,
-    proofs,
-    quorums,
-    roots,
-    statuses,
-    verdicts,
+MODULES: Final = (
+    *("artifacts", "ceremonies", "command", "documents", "encodings", "hybrid_envelopes", "hybrid_witnesses"),
+    *("keys", "logs", "post_quantum", "proofs", "quorums", "retirement", "roots", "statuses"),
+    *("unknown_schemes", "verdicts"),
 )
+"""The modules with tables. They sign on import, so the stored signatures must be loaded first."""
 REFUSED: Final = 3
 EXIT_CODES: Final = {
-    ACCEPTED: 0,
+    **dict.fromkeys((ACCEPTED, CLASSICAL, POST_QUANTUM), 0),
     USAGE: 2,
     **dict.fromkeys(("release.revoked", "release.revoked_key", "release.held", "release.lapsed"), 4),
     "release.provisional": 6,
-    **dict.fromkeys(("status.missing", "status.stale", "clock.behind"), 7),
+    **dict.fromkeys(("status.missing", "status.stale", "status.unreadable", "clock.behind"), 7),
 }
 
 
 def write_all(directory: Path) -> None:
-    for rule, says, code, scene in _rows(*(module_type.CASES for module_type in CASES)):
+    for rule, says, code, scene in _rows("CASES"):
         case = _describe(rule, says, _case(code, scene))
         _write(directory / "cases" / _name(rule, says), {**scene.files, "case.json": case})
-    for rule, says, code, scene in _rows(logs.LOGS):
+    for rule, says, code, scene in _rows("LOGS"):
         entries = b"".join(entry.data + b"\n" for entry in (*scene.earlier, *scene.log.entries))
         log = _describe(rule, says, _log(code, scene))
         _write(directory / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
 
 
-def _rows(*tables: Table) -> Iterator[tuple[str, str, str, Scene]]:
-    for table in tables:
+def _rows(table_name: str) -> Iterator[tuple[str, str, str, Scene]]:
+    for module in MODULES:
+        table = getattr(import_module(f"scripts.cases.{module}"), table_name, {})
         for (rule, code), scenes in table.items():
             yield from ((rule, says, code, scene) for says, scene in scenes.items())
 
 
 def _case(code: str, scene: Scene) -> dict[str, object]:
     answer: dict[str, object] = {} if code == USAGE else {"verified": False, "code": code}
-    if code == ACCEPTED:
+    if code in (ACCEPTED, CLASSICAL, POST_QUANTUM):
         answer = {
             "verified": True,
             "product": scene.released.product,
             "version": scene.released.version,
             "provisional": scene.released.action is Action.BREAK_GLASS,
         }
+    if code in (CLASSICAL, POST_QUANTUM):
+        answer["post_quantum"] = code == POST_QUANTUM
     return {
         "words": ["verify", *scene.words],
         "at": scene.time or format_timestamp(scene.now),
@@ -106,4 +90,9 @@ def _write(directory: Path, files: Mapping[str, bytes]) -> None:
         (directory / name).write_bytes(data)
 
 
-write_all(Path(sys.argv[1]))
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("directory", type=Path)
+parser.add_argument("--save-signatures", action="store_true", help="update stored_signatures.bin")
+options = parser.parse_args()
+with stored_signatures(save=options.save_signatures):
+    write_all(options.directory)

@@ -101,6 +101,7 @@ def _plus_n(number: bytes) -> bytes:
 
 
 PHONE: Final = replace(OF_P256, scheme="passkey-ecdsa-p256-sha256", application=PAGE)
+ESCAPED_PAGE: Final = PAGE.replace("/", "\\/")
 COMPRESSED: Final = bytes.fromhex("3039301306072a8648ce3d020106082a8648ce3d030107032200")
 
 CASES: Final[Table] = {
@@ -123,9 +124,26 @@ CASES: Final[Table] = {
         "A passkey's page is on localhost": _phone("http://localhost:8080"),
         "A passkey's origin has 128 characters": _phone(f"https://{'a' * 63}.{'b' * 48}.example"),
         "A passkey's signature has 1,024 bytes": _signed(PHONE, passkey_of_size(1024)),
+        "A passkey's client has a member before crossOrigin": _client(',"cross', ',"other":0,"cross'),
+        "A passkey's client ends with white space": _client("}", "} "),
+        "A passkey's client is written as on Android": _client(
+            '"ORIGIN","crossOrigin":false', f'"{ESCAPED_PAGE}","androidPackageName":"org.mozilla.firefox"'
+        ),
+        "A passkey's client has another order and white space": _phone(
+            client=' { "origin": "ORIGIN",\r\n\t"challenge": "CHALLENGE", "type": "webauthn.get" }\n'
+        ),
+        "A passkey's client escapes a name": _client('"type"', '"t\\u0079pe"'),
+        "A passkey's client escapes its type": _client("webauthn.get", "webauthn\\u002Eget"),
+        "A passkey's client has a token binding": _client("{", '{"tokenBinding":{"status":"supported"},'),
+        "A passkey's client has other members of every type": _client(
+            "}", ',"a":null,"b":[true,-1],"c":"\u00e9","d":{"topOrigin":"x"},"Origin":"x"}'
+        ),
+        "A passkey's client has 32 levels": _client("}", f',"other":{"[" * 31}{"]" * 31}}}'),
+    },
+    ("keys", "format.unknown"): {
+        "A key of an unknown scheme signs": _signed(replace(OF_ED25519, scheme="ml-dsa-65"), ED25519.sign),
     },
     ("keys", "statement.signature"): {
-        "A key of an unknown scheme signs": _signed(replace(OF_ED25519, scheme="ml-dsa-65"), ED25519.sign),
         "A key is of the other curve than its scheme": _signed(replace(OF_P256, scheme="ed25519"), ecdsa()),
         "A key's base64 has no padding": _signed(
             replace(OF_ED25519, public=OF_ED25519.public[:-1]), ED25519.sign
@@ -193,8 +211,31 @@ CASES: Final[Table] = {
         "A passkey was asked in a frame": _client("false", "true"),
         "A passkey was asked to register": _client("webauthn.get", "webauthn.create"),
         "A passkey has another challenge": _client("CHALLENGE", "CHALLENGEA"),
-        "A passkey's client has a member before crossOrigin": _client(',"cross', ',"other":0,"cross'),
-        "A passkey's client goes on after its end": _client("}", "} "),
+        "A passkey's client names two origins": _client("}", ',"origin":"https://evil.example"}'),
+        "A passkey's client names the right origin last": _client("{", '{"origin":"https://evil.example",'),
+        "A passkey's client repeats a name with an escape": _client("}", ',"\\u006frigin":"ORIGIN"}'),
+        "A passkey's client repeats crossOrigin": _client("}", ',"crossOrigin":true}'),
+        "A passkey's client repeats an ignored name": _client("}", ',"other":{"a":1,"a":1}}'),
+        "A passkey's client has a topOrigin": _client("}", ',"topOrigin":"https://evil.example"}'),
+        "A passkey's client has a null topOrigin": _client("}", ',"topOrigin":null}'),
+        "A passkey's crossOrigin is zero": _client("false", "0"),
+        "A passkey's crossOrigin is null": _client("false", "null"),
+        "A passkey's crossOrigin is a text": _client("false", '"false"'),
+        "A passkey's client has no type": _client('"type":"webauthn.get",', ""),
+        "A passkey's client capitalizes origin": _client('"origin"', '"Origin"'),
+        "A passkey's client has its origin in another member": _client(
+            '"origin":"ORIGIN"', '"other":{"origin":"ORIGIN"}'
+        ),
+        "A passkey's challenge has padding": _client("CHALLENGE", "CHALLENGE="),
+        "A passkey's client is truncated": _client("}", ',"'),
+        "A passkey's client has a brace after its end": _client("}", "}}"),
+        "A passkey's client is a list": _phone(client=f"[{CLIENT}]"),
+        "A passkey's client has a byte order mark": _phone(client=f"\ufeff{CLIENT}"),
+        "A passkey's client has a fraction": _client("}", ',"other":1.5}'),
+        "A passkey's client has half a surrogate pair": _client("}", ',"other":"\\ud800"}'),
+        "A passkey's client is not UTF-8": _phone(client=CLIENT.replace("}", ',"other":"\udcff"}')),
+        "A passkey's client has a name that is not ASCII": _client("}", ',"\u00e9":0}'),
+        "A passkey's client has 33 levels": _client("}", f',"other":{"[" * 32}{"]" * 32}}}'),
         "A passkey has a byte after its end": _signed(PHONE, _then(passkey(), _longer)),
         "A passkey's signature has 1,025 bytes": _signed(PHONE, passkey_of_size(1025)),
         "A passkey's page is not encrypted": _phone("http://approve.acme.example"),

@@ -128,7 +128,6 @@ CASES: Final[Table] = {
         "The proof is of the commit after a veto": APPROVED.reject("carol")
         .commit()
         .edit(BUNDLE, put("entries", [entry.to_json() for entry in RELEASED.log.entries[1:]])),
-        "The log's key has an unknown scheme": _log_key(replace(key("log"), scheme="another")),
         "The log's key is of P-256": _signed_by_p256(),
     },
     ("L", "log.witnesses"): {
@@ -145,6 +144,9 @@ CASES: Final[Table] = {
         ),
         "The only cosigner has a key of small order": _cosigned_by_weak_key(""),
         "The policy lists no witness": under(initial_policy(log=log(""))).release(),
+    },
+    ("L", "format.unknown"): {
+        "The log's key has an unknown scheme": _log_key(replace(key("log"), scheme="another")),
         "The only cosigner's key has an unknown scheme": _witness_key(UNUSABLE, "alice"),
     },
     ("L", "request.expired"): {

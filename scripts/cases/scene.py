@@ -45,6 +45,8 @@ from tests.harness.keys import key
 from tests.harness.unchecked_log import UncheckedLog
 
 ACCEPTED, USAGE = "accepted", "usage"
+POST_QUANTUM, CLASSICAL = "post-quantum", "classical"
+"""Like ``ACCEPTED``, but the case also states the value of ``post_quantum`` (V8)."""
 BUNDLE, STATUS, TRUST, KEPT_STATUS = "bundle.json", "status.json", "trust.json", "trust.status.json"
 SKEW, WEEK, TICK, SECOND = 5 * MINUTE, 7 * DAY, timedelta(milliseconds=1), timedelta(seconds=1)
 
@@ -133,7 +135,7 @@ class Scene(Frozen, eq=False):
     # Policies and statuses.
 
     def adopt(self, governance: PolicyFixture, inherited: Sequence[Outcome] = ()) -> Self:
-        by = "log/2" if governance.policy.log.key == key("log/2") else "log"
+        by = _log_label(governance)
         if governance.policy.log.origin == self.log.checkpoint.origin:
             log = self.log.fork()
             log.by = by
@@ -197,7 +199,13 @@ class Scene(Frozen, eq=False):
 
 
 Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
-"""Scenes by rule and verdict, then by description. A verdict is an error code, ``ACCEPTED``, or ``USAGE``."""
+"""Scenes by rule and verdict, then by description. A verdict is an error code or a constant from above."""
+
+
+def _log_label(governance: PolicyFixture) -> str:
+    """Return the label of the key that signs for a policy's log."""
+    listed = governance.policy.log.key
+    return next((label for label in ("log/2", "log/hybrid") if key(label) == listed), "log")
 
 
 def under(governance: PolicyFixture) -> Scene:
@@ -205,7 +213,8 @@ def under(governance: PolicyFixture) -> Scene:
     pinned = digest_of(governance.signed.roots[0].payload)
     usual = request("rita", governance.policy, START)
     files = {ARTIFACT: GOOD, TRUST: write_file(governance.trust(root=pinned))}
-    return Scene(log=UncheckedLog(governance, START), pinned=pinned, asked=usual, released=usual, files=files)
+    log = UncheckedLog(governance, START, by=_log_label(governance))
+    return Scene(log=log, pinned=pinned, asked=usual, released=usual, files=files)
 
 
 BEGUN: Final = under(FIRST)

@@ -94,7 +94,9 @@ def passkey(
 ) -> Edit:
     def sign(message: bytes) -> bytes:
         challenge = urlsafe_b64encode(_data(message)).decode().rstrip("=")
-        said = client.replace("ORIGIN", origin).replace("CHALLENGE", challenge).encode()
+        said = (
+            client.replace("ORIGIN", origin).replace("CHALLENGE", challenge).encode(errors="surrogateescape")
+        )
         head, known_as = bytes([flags]) + counter.to_bytes(4), host or origin.split("/")[2].split(":")[0]
         bare = _bare_p256(_hash(known_as.encode()) + head + extensions + _hash(said))
         tail = _strings((named or origin).encode(), said, extensions)

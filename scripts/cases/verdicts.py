@@ -6,6 +6,8 @@ from typing import Any, Final
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation
+from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
+from scripts.cases.edits import alter, flip_last_bit
 from scripts.cases.organization import (
     BREAK_GLASS,
     ELSEWHERE,
@@ -21,6 +23,7 @@ from scripts.cases.scene import (
     ACCEPTED,
     APPROVED,
     BEGUN,
+    BUNDLE,
     PREPARED,
     RELEASED,
     SECOND,
@@ -71,6 +74,12 @@ def _new_log(scene: Scene, kept: Scene) -> Scene:
     ).status()
 
 
+def _with_invalid_last_line(note: str) -> str:
+    start, _, signature = note.rstrip().rpartition(" ")
+    return f"{start} {encode_base64(flip_last_bit(decode_base64(signature)))}\n"
+
+
+TWO_NEEDED: Final = under(initial_policy(log=log("alice carol", 2))).ask().approve("alice carol")
 GOOD: Final = PREPARED.release()
 REVOKED: Final = _revoked(GOOD)
 HELD: Final = _revoked(GOOD, "hold")
@@ -164,7 +173,22 @@ CASES: Final[Table] = {
         "The witness's key was stolen later": _after_theft(RELEASED, "alice/witness", RELEASED.head),
         "A void witness was spare": _after_theft(APPROVED.commit("alice carol"), "alice/witness"),
     },
-    ("V5", "log.witnesses"): {"The only witness's key is void": _after_theft(RELEASED, "alice/witness")},
+    ("V5", "release.revoked_key"): {
+        "The only witness's key is void": _after_theft(RELEASED, "alice/witness"),
+        "One of two needed witnesses is void": _after_theft(
+            TWO_NEEDED.commit("alice carol"), "alice/witness"
+        ),
+        "The only witness is void and came late": _after_theft(_witnessed_after(WEEK), "alice/witness"),
+    },
+    ("V5", "log.witnesses"): {
+        "Too few cosigned even with the void witness": _after_theft(
+            TWO_NEEDED.commit("alice"), "alice/witness"
+        ),
+        "The void witness did not cosign either": _after_theft(APPROVED.commit(""), "alice/witness"),
+        "The void witness's cosignature is invalid": _after_theft(RELEASED, "alice/witness").edit(
+            BUNDLE, alter("proofs.0.checkpoint", _with_invalid_last_line)
+        ),
+    },
     ("V5", "request.expired"): {
         "Witnessed as the request expired": _witnessed_after(WEEK),
         "Only a void witness was in time": _after_theft(RELEASED.wait(WEEK).cosign("carol"), "alice/witness"),

@@ -5,7 +5,13 @@ import hashlib
 from functools import cache
 
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, P256PrivateKey, PrivateKey
+from quorumseal.proofs.signatures.keys import (
+    Ed25519PrivateKey,
+    HybridPrivateKey,
+    MlDsaPrivateKey,
+    P256PrivateKey,
+    PrivateKey,
+)
 from tests.harness.authenticators import FakePasskey, FakeSecurityKey
 
 
@@ -15,7 +21,12 @@ def secret(label: str) -> PrivateKey:
 
     The suffix selects the type of key: ``/phone`` is a passkey, ``/stick`` and ``/p256-stick`` are security
     keys, and ``/p256`` is a P-256 key. All other labels produce Ed25519 keys.
+
+    A label that contains ``/hybrid``, such as ``alice/hybrid`` or ``alice/hybrid/witness``, is a hybrid key.
+    Its first key is the key whose label lacks that part, so the two have the same ID.
     """
+    if "/hybrid" in label:
+        return HybridPrivateKey(secret(label.replace("/hybrid", "")), second_secret(label))
     seed = hashlib.sha256(label.encode()).digest()
     match label.rpartition("/")[2]:
         case "phone":
@@ -27,6 +38,12 @@ def secret(label: str) -> PrivateKey:
         case "p256":
             return P256PrivateKey(seed)
     return Ed25519PrivateKey(seed)
+
+
+@cache
+def second_secret(label: str) -> MlDsaPrivateKey:
+    """Return the second key of the hybrid key with this label."""
+    return MlDsaPrivateKey(hashlib.sha256(f"second key of {label}".encode()).digest())
 
 
 @cache
