@@ -31,10 +31,11 @@ def make_log_key(settings: CoordinatorSettings) -> str:
     return _give_to_service(settings, name)
 
 
-def make_hybrid(settings: CoordinatorSettings, source: str) -> str:
+def make_hybrid(settings: CoordinatorSettings, log_key: str) -> str:
     """Add a second-key file in the data directory to a classical key, and return the ``log_key`` value."""
+    source = settings.source_of(log_key)
     hybrid = add_second_key(source, settings.directory.path.absolute())
-    return source if hybrid == source else _give_to_service(settings, Path(hybrid).name)
+    return log_key if hybrid == source else _give_to_service(settings, Path(hybrid).name)
 
 
 def _give_to_service(settings: CoordinatorSettings, name: str) -> str:

@@ -15,6 +15,7 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
@@ -145,9 +146,11 @@ def add_second_key(source: str, directory: Path) -> str:
     public = read_public_key(source)
     if public.is_hybrid:
         return source
-    path = str(directory / (public.id.partition(":")[2][:16] + SECOND_KEY_SUFFIX))
+    # The name depends on the source too, so that a retry with a corrected source does not reuse a wrong one.
+    first = source.removeprefix(f"{directory}/")
+    path = str(directory / (sha256(public.spki + os.fsencode(first)).hexdigest()[:12] + SECOND_KEY_SUFFIX))
     if not os.path.lexists(path):
-        write_second_key_file(path, source.removeprefix(f"{directory}/"), _new_second_key())
+        write_second_key_file(path, first, _new_second_key())
     return path
 
 

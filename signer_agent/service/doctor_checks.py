@@ -82,7 +82,8 @@ def _examine_key_sources(agent: Agent) -> Iterator[DiagnosticResult]:
         if (first.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
             message = "Your ssh-agent may be forwarded, so the root user on this computer could sign as you"
             yield warning(message, "Sign on the computer that has the key.")
-        yield passed_check(f"The key {shell_quote(source)} is available")
+        second = "" if first == source else f", and so is its second key in {shell_quote(source)}"
+        yield passed_check(f"The key {shell_quote(first)} is available{second}")
 
 
 def _examine_coordinator(agent: Agent) -> Iterator[DiagnosticResult]:

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from quorumseal.keys.key_loader import read_public_key
 from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 
@@ -27,7 +28,10 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Proce
     make_key(own)
     waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
     assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
-    assert waiting["key"] in run("ssh-keygen", "-l", "-f", own)
+    (second_key_file,) = (team.computer("alice") / ".quorumseal").glob("*.second.key")
+    public = read_public_key(str(second_key_file))
+    assert waiting["key"] == public.fingerprint != public.ssh_fingerprint
+    assert public.ssh_fingerprint in run("ssh-keygen", "-l", "-f", own)
 
     assert team.run("thief", f"join {lines['alice']} {PLAIN}", exit_code=3).code == "invitation.used"
     assert team.run("bob", f"join {lines['bob']} --yes", exit_code=2).code == "usage.no_terminal"

@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real processes create hybrid keys, move a classical organization to them, and lose a second key."""
+
+import io
+import json
+import os
+import pty
+import time
+from contextlib import chdir, redirect_stdout
+from functools import partial
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main as run_command
+from quorumseal.keys.key_loader import create_key_file
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
+from tests.keys.ssh import add_to_agent, make_key, run, running_agent
+
+pytestmark = pytest.mark.slow
+
+
+def init_line(team: ProcessOrg) -> str:
+    signers = " ".join(f"--signer {name}={role}" for name, role in THREE.items())
+    place = f"--address {team.address} --listen {team.address}"
+    return f"coordinator init acme --product widget {signers} {place} --json"
+
+
+def join_all(team: ProcessOrg, invitations: dict[str, str], options: dict[str, str]) -> dict[str, str]:
+    """Have everyone join, and return what each of them saw."""
+    team.serve()
+    joining = {
+        name: team.spawn(name, f"join {line} {options.get(name, '')} --no-passphrase --no-at-login --yes")
+        for name, line in invitations.items()
+    }
+    screens = {name: team.finish(process).text for name, process in joining.items()}
+    team.copy_to("consumer", team.computer("alice") / ".quorumseal/trust.json")
+    return screens
+
+
+def create_classical_organization(team: ProcessOrg, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Create an organization as an earlier version did, with classical signing, agent, and log keys."""
+    create_classical = partial(create_key_file, is_hybrid=False)
+    monkeypatch.setattr("coordinator.operator.new_data_dir.create_key_file", create_classical)
+    with chdir(team.computer(OPERATOR)), redirect_stdout(io.StringIO()) as answer:
+        run_command(init_line(team).split())
+    for name in THREE:
+        (team.computer(name) / ".quorumseal").mkdir(mode=0o700)
+        create_classical(str(team.computer(name) / ".quorumseal/agent.key"), None)
+    make_key(team.computer("alice") / "id")
+    options = dict.fromkeys(THREE, "--classical") | {"alice": "--key id --classical"}
+    join_all(team, json.loads(answer.getvalue())["invitations"], options)
+
+
+def publish_and_verify(team: ProcessOrg, version: str) -> Any:
+    team.publish(f"widget@{version}")
+    team.publish("--status")
+    return team.verify(version, "--json").json
+
+
+def test_a_classical_organization_moves_to_hybrid_keys(
+    team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_classical_organization(team, monkeypatch)
+    for name in THREE:
+        team.spawn(name, "agent run")
+    team.run("alice", "release-key create --product widget --holders alice,bob --threshold 2 --yes")
+    team.sign_proposal("bob")
+    team.release("1.0")
+    assert publish_and_verify(team, "1.0")["post_quantum"] is False
+
+    # Alice keeps her SSH key, and the others get new keys. The agents keep cosigning in the meantime.
+    options = {"alice": "--key id", "bob": "--no-passphrase", "carol": "--no-passphrase"}
+    enrolled = [team.run(name, f"key rotate {option} --yes --json").json for name, option in options.items()]
+    team.release("1.1")
+    assert publish_and_verify(team, "1.1")["post_quantum"] is False
+    assert team.run("alice", "policy sign --yes", exit_code=None).code == "enrollment.uncompared"
+    team.run("alice", f"policy sign {' '.join('--key ' + keys['agent_key'] for keys in enrolled)} --yes")
+    assert "The new policy is now active" in team.sign_proposal("bob").text
+    assert "no key is waiting" in team.run("carol", "policy sign --yes").text
+
+    team.run(OPERATOR, "coordinator rotate-key")
+    for name in ("alice", "bob"):
+        team.sign_proposal(name)
+    team.run(OPERATOR, "coordinator rotate-key")
+
+    # The old trust file still works, but it pins a classical root until the consumer updates it.
+    team.release("2.0")
+    assert publish_and_verify(team, "2.0")["post_quantum"] is False
+    team.run("consumer", "trust update --status status.json")
+    assert team.verify("2.0", "--json").json["post_quantum"] is True
+    assert team.verify("1.0", "--json").json["verified"] is True
+    assert (
+        b'"mldsa44"'
+        in json.dumps(json.loads((team.computer("consumer") / "status.json").read_bytes())["status"]).encode()
+    )
+
+    team.run("consumer", "trust update --status status.json --require-post-quantum")
+    assert team.verify("2.0").exit == 0
+    assert team.verify("1.0").code == "release.not_post_quantum"
+
+    # The agents kept their Ed25519 keys, so they still have their shares of the release key.
+    for _ in range(60):
+        if (team.computer("consumer") / "widget@2.0.signatures").exists():
+            break
+        time.sleep(1)
+        team.run("alice", f"fetch widget@2.0 --to {team.computer('consumer')}", exit_code=None)
+    assert (team.computer("consumer") / "widget@2.0.signatures/SHA256SUMS.ssh.sig").exists()
+
+
+def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: ProcessOrg) -> None:
+    make_key(team.computer("bob") / "id")
+    screens = join_all(team, team.run(OPERATOR, init_line(team)).json["invitations"], {"bob": "--key id"})
+    (second,) = (team.computer("bob") / ".quorumseal").glob("*.second.key")
+    assert f"Back up this file: {second}" in screens["bob"]
+    team.release("1.0")
+    assert publish_and_verify(team, "1.0")["post_quantum"] is True
+
+    def assert_bob_cannot_sign() -> None:
+        for line in ("approve widget@2.0 --yes", "policy edit --renew --yes"):
+            refused = team.run("bob", line, exit_code=None)
+            assert (refused.exit, refused.code) == (3, "key.second_key")
+        doctor = team.run("bob", "doctor", exit_code=None)
+        assert doctor.exit != 0
+        assert "Restore the file from your backup" in doctor.text
+
+    team.release("2.0", approvers="carol")
+    second.unlink()
+    assert_bob_cannot_sign()
+
+    invitation = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
+    code = team.run("alice", "policy show --json").json["code"]
+    again = team.run("bob", f"join {invitation} --key id --code '{code}' --home new --yes --json").json
+    second.hardlink_to(team.computer("bob") / "new" / second.name)
+    assert_bob_cannot_sign()  # The file now has a second key that the policy does not list.
+
+    team.run("alice", f"policy edit --add bob --key {again['key']} --yes")
+    team.sign_proposal("carol")
+    team.run("alice", f"request widget@3.0 {team.build('3.0')} --yes")
+    team.run("bob", "approve widget@3.0 --home new --yes")
+    team.run("carol", "approve widget@3.0 --yes")
+    assert publish_and_verify(team, "3.0")["post_quantum"] is True
+
+
+@pytest.mark.parametrize(("answer", "is_hybrid"), [("", True), ("2", False)])
+def test_join_explains_both_choices_for_a_hardware_key(
+    team: ProcessOrg, monkeypatch: pytest.MonkeyPatch, answer: str, *, is_hybrid: bool
+) -> None:
+    invitation = team.run(OPERATOR, init_line(team)).json["invitations"]["alice"]
+    team.serve()
+    keyboard, terminal = pty.openpty()
+    with (
+        running_agent(monkeypatch) as directory,
+        os.fdopen(keyboard, "w") as typing,
+        os.fdopen(terminal) as stdin,
+    ):
+        add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
+        ssh_fingerprint = run("ssh-add", "-l").split()[1]
+        team.environment["SSH_AUTH_SOCK"], team.forks = str(directory / "socket"), False
+        alice = team.spawn(
+            "alice", f"join {invitation} --key {ssh_fingerprint} --no-wait --json", stdin=stdin
+        )
+        screen = ""
+        while alice.stderr and not screen.endswith("hybrid key: ") and (character := alice.stderr.read(1)):
+            screen += character
+        print(answer, file=typing, flush=True)
+        joined = team.finish(alice).json
+    assert "You need both the device and a file" in " ".join(screen.split())
+    assert "is not post-quantum" in " ".join(screen.split())
+    assert (joined["key"] != ssh_fingerprint) == is_hybrid
