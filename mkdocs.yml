@@ -52,6 +52,7 @@ nav:
       - docs/manuals/sigstore.md
   - Govern and audit:
       - docs/manuals/organization.md
+      - docs/manuals/post-quantum.md
       - docs/manuals/auditor.md
       - docs/manuals/dashboard.md
   - Run the server:
