@@ -8,7 +8,6 @@ const (
 	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
 	replace       = "Ask {organisation} which version replaces this one."
 	correct       = "Correct the file, or check that --trust specifies the right file."
-	upgrade       = "Upgrade quorumseal-verify to the latest version, and try again."
 	replacedRoot  = "! {organisation} has replaced the root of trust that your trust file pins. Until you update that file, it still trusts the old root's keys. Run `quorumseal trust update`, or ask {organisation} for a new trust file."
 )
 
@@ -24,7 +23,7 @@ var messages = map[string]struct{ reason, next string }{
 
 	"format.malformed":             {"{document} is damaged", downloadAgain},
 	"format.unknown":               {"{document} has a type or format that this program does not support", "Check that you specified the right file. If you did, upgrade this program."},
-	"format.unknown scheme":        {"{document} depends on a signature scheme that this program does not support", upgrade},
+	"format.unknown scheme":        {"{document} depends on a signature scheme that this program does not support", "Upgrade quorumseal-verify to the latest version, and try again."},
 	"format.malformed reformatted": {"{document} has been reformatted", "Download the file again, and do not let any program reformat it or add a newline."},
 	"format.malformed trust":       {"{document} is invalid", correct},
 	"format.unknown trust":         {"{document} does not have the _type of a trust file", correct},
@@ -52,13 +51,12 @@ var messages = map[string]struct{ reason, next string }{
 	"log.fork":            {"your status files show conflicting logs for {organisation}", "Keep both files, and notify {organisation} immediately."},
 	"log.witnesses":       {"too few witnesses cosigned {document}", downloadAgain},
 
-	"status.signature":          {"{document} is not signed with {organisation}'s log key", latestStatus},
-	"status.invalid":            {"{document} does not match {organisation}'s log", latestStatus},
-	"status.missing":            {"your trust file requires a status file, and this program cannot download one", latestStatus},
-	"status.stale":              {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
-	"status.unreadable":         {"the status.json in the same directory is unusable, and it might contain a revocation", latestStatus},
-	"status.unreadable unknown": {"the status.json in the same directory is unusable, and it might contain a revocation", upgrade},
-	"clock.behind":              {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
+	"status.signature":  {"{document} is not signed with {organisation}'s log key", latestStatus},
+	"status.invalid":    {"{document} does not match {organisation}'s log", latestStatus},
+	"status.missing":    {"your trust file requires a status file, and this program cannot download one", latestStatus},
+	"status.stale":      {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
+	"status.unreadable": {"the status.json in the same directory is unusable, and it might contain a revocation", latestStatus + " If that file fails too, upgrade quorumseal-verify."},
+	"clock.behind":      {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
 
 	"artifact.other":       {"the contents do not match what {organisation} approved", "Download the file again. If it still does not match, notify {organisation}."},
 	"artifact.other extra": {"a file in the directory is not part of the release", "Move that file out of the directory, and try again."},

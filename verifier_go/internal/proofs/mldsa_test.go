@@ -91,18 +91,19 @@ func TestAHybridCosignatureNeedsBothKeysToSignTheSameTime(t *testing.T) {
 		lines  []string
 		wanted string
 	}{
-		"all three lines":              {[]string{valid, listedKey, first(100)}, "100"},
-		"a forged earlier time":        {[]string{first(1), first(100), listedKey, valid}, "100"},
-		"the forger's key comes first": {[]string{first(100), forgersKey, listedKey, valid}, "100"},
-		"only the forger's key":        {[]string{first(100), forgersKey, mldsaLine(forgers, 100, 5)}, ""},
-		"the times differ":             {[]string{first(99), listedKey, valid}, ""},
-		"no Ed25519 line":              {[]string{listedKey, valid, invalid}, ""},
-		"no key line":                  {[]string{first(100), valid, invalid}, ""},
-		"no ML-DSA line":               {[]string{first(100), listedKey}, ""},
-		"a key line with another name": {[]string{first(100), keyLine("bob", secondRaw), valid}, ""},
-		"a key line of another kind":   {[]string{first(100), line(witness, "\xff", secondRaw, secondRaw), valid}, ""},
-		"one ML-DSA line is invalid":   {[]string{first(100), listedKey, valid, invalid}, "error"},
-		"an ML-DSA line is truncated":  {[]string{first(100), listedKey, valid, line(witness, "\x06", secondRaw, []byte{0})}, "error"},
+		"all three lines":                         {[]string{valid, listedKey, first(100)}, "100"},
+		"a forged earlier time":                   {[]string{first(1), first(100), listedKey, valid}, "100"},
+		"the forger's key comes first":            {[]string{first(100), forgersKey, listedKey, valid}, "100"},
+		"only the forger's key":                   {[]string{first(100), forgersKey, mldsaLine(forgers, 100, 5)}, ""},
+		"a spare ML-DSA line is dated after 9999": {[]string{first(100), listedKey, valid, mldsaLine(second, 1<<63+100, 5)}, "100"},
+		"the times differ":                        {[]string{first(99), listedKey, valid}, ""},
+		"no Ed25519 line":                         {[]string{listedKey, valid, invalid}, ""},
+		"no key line":                             {[]string{first(100), valid, invalid}, ""},
+		"no ML-DSA line":                          {[]string{first(100), listedKey}, ""},
+		"a key line with another name":            {[]string{first(100), keyLine("bob", secondRaw), valid}, ""},
+		"a key line of another kind":              {[]string{first(100), line(witness, "\xff", secondRaw, secondRaw), valid}, ""},
+		"one ML-DSA line is invalid":              {[]string{first(100), listedKey, valid, invalid}, "error"},
+		"an ML-DSA line is truncated":             {[]string{first(100), listedKey, valid, line(witness, "\x06", secondRaw, []byte{0})}, "error"},
 	} {
 		note := text + "\n" + line(origin, "\x01", raw, ed25519.Sign(secret, []byte(text))) + strings.Join(c.lines, "")
 		times, err := must(OpenCheckpoint(note, origin, key)).Cosigned(witness, key)

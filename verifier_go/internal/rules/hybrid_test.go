@@ -128,6 +128,21 @@ func TestAClassicalWitnessCannotMakeLateHybridCosignaturesTimely(t *testing.T) {
 	}
 }
 
+func TestOfTwoEqualStatusesThePostQuantumOneDecides(t *testing.T) {
+	var statuses []*Status
+	for _, witnesses := range []string{"alice bob", "alice carol"} {
+		lines := hybridExcept("carol/witness").seal(draft(t, "release,status", "1799053320 alice bob", "1799053320 "+witnesses))
+		file := lines[slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "!") })][1:]
+		statuses = append(statuses, must(ReadStatus([]byte(file), &Trust{root: proofs.Digest([]byte(lines[0]))})))
+	}
+	for range 2 {
+		if statuses[0].postQuantum == statuses[1].postQuantum || !must(MergeStatuses(statuses)).postQuantum {
+			t.Error("exactly one status should be post-quantum, and that status should decide")
+		}
+		slices.Reverse(statuses)
+	}
+}
+
 func TestBreakingOneAlgorithmForgesNothing(t *testing.T) {
 	const keyBytes = 1312
 	forgeries := map[string]func(label, message string) []byte{
