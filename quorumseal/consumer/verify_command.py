@@ -74,7 +74,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_at_option(parser)
     add("--manifest", metavar="FILE", help="verify everything listed in this file instead of paths")
     add("--junit", metavar="FILE", help="with --manifest, write the results as JUnit XML")
-    add("--explain", action="store_true", help="also show the digests and keys that were checked")
+    add("--explain", action="store_true", help="also show digests, keys, and the kinds of keys")
 
 
 def run(options: Options) -> int:

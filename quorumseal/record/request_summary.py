@@ -13,6 +13,7 @@ from quorumseal.kernel.statements import Approval, Decision, Rejection
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, arrange_findings
+from quorumseal.record.key_kinds import KeyKind
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
@@ -41,6 +42,7 @@ class CountedApproval(Frozen):
 
     who: str
     by_passkey: bool
+    key_kind: KeyKind
     at: datetime
     despite: tuple[str, ...]
     """The codes of the warnings that the approver accepted."""
@@ -107,6 +109,11 @@ class RequestRecord(Frozen):
         return tuple(sorted({name for role in self.seats for name in role.awaits}))
 
     @property
+    def key_kinds(self) -> list[tuple[str, KeyKind]]:
+        """The name and the kind of key of each approver who counts toward the quorum."""
+        return [(approval.who, approval.key_kind) for role in self.seats for approval in role.signed]
+
+    @property
     def is_in_veto_window(self) -> bool:
         """Whether this is an open break-glass request that has its quorum but can still be vetoed.
 
@@ -155,10 +162,11 @@ def record_requests(
         # ending is computed here. Approval is the exception: it takes effect only with a commit entry.
         due = None if ceremony_state.ending else find_end_reason(ceremony_state, state, history, at=at)
         end_reason = ceremony_state.ending or (None if due is EndReason.COMMITTED else due)
+        void = state.blocked if end_reason is None else void_keys.get(request.digest, frozenset())
         if end_reason is None:
-            tally, turns = tally_of(ceremony, state.blocked), invited_approvers(ceremony_state, state)
+            tally, turns = tally_of(ceremony, void), invited_approvers(ceremony_state, state)
         else:
-            tally, turns = count(ceremony, ceremony.policy, void_keys.get(request.digest, frozenset())), {}
+            tally, turns = count(ceremony, ceremony.policy, void), {}
         yield RequestRecord(
             digest=request.digest,
             action=request.action,
@@ -183,7 +191,7 @@ def record_requests(
             ending=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
             ended_by=_find_who_ended(ceremony_state, tally, end_reason),
-            seats=_record_roles(ceremony_state, tally, turns, attached),
+            seats=_record_roles(ceremony_state, tally, turns, attached, void),
             findings=findings[_subject_of(ceremony_state)],
         )
         if ceremony_state.is_committed and request.action.releases:
@@ -224,7 +232,11 @@ def _find_who_ended(ceremony: CeremonyState, tally: Tally, end_reason: EndReason
 
 
 def _record_roles(
-    ceremony: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
+    ceremony: CeremonyState,
+    tally: Tally,
+    turns: Mapping[str, tuple[str, ...]],
+    attached: AttachmentSet,
+    void: Set[str],
 ) -> tuple[RoleRecord, ...]:
     approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
     for logged, signed in zip(ceremony.chain[1:], ceremony.decisions, strict=False):
@@ -235,9 +247,13 @@ def _record_roles(
         """Combine all of a signer's approvals, so that a later approval cannot retract earlier warnings."""
         decisions = [signed.decision for _, signed in approvals[name]]
         reasons = [attached.reason(decision) for decision in decisions]
+        # A signer may have approved with several keys. Describe a key whose approval still counts.
+        by_passkey = name in tally.by_passkey
+        keys = (signed.key for _, signed in approvals[name] if signed.key.id not in void)
         return CountedApproval(
             who=name,
-            by_passkey=name in tally.by_passkey,
+            by_passkey=by_passkey,
+            key_kind=KeyKind.of(next(key for key in keys if key.is_passkey == by_passkey)),
             is_renewed=all(map(attached.renews, decisions)),
             at=approvals[name][-1][0],
             despite=tuple(

@@ -20,6 +20,7 @@ from typing import Final
 from quorumseal.kernel.policy import Action
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
+from quorumseal.record.key_kinds import KEY_KIND_LIMITS, group_by_key_kind
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.request_summary import CountedApproval, RequestRecord, RoleRecord, SharedFinding
 from quorumseal.record.severity import Severity
@@ -54,7 +55,12 @@ def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explai
     draw_timeline(screen, record.timeline, whole=explain)
     for request in shown:
         draw_approvals(screen, request, viewer)
+        if request.key_kinds:
+            screen.line()
+            screen.line("Approvals were signed with")
+            screen.facts(group_by_key_kind(request.key_kinds))
     if explain:
+        screen.say(Severity.UNKNOWN, KEY_KIND_LIMITS, indent=GAP)
         _draw_digests(screen, record)
     draw_next_steps(screen, record, viewer)
 

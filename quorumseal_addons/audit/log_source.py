@@ -131,7 +131,7 @@ def open_audit(source: LogSource, options: SourceOptions) -> Iterator[AuditConte
             with explaining(organisation=trust.organisation, document="the log"):
                 _, is_post_quantum = open_chain(audit.state.signed, pinned)
                 require(is_post_quantum, "release.not_post_quantum")
-            audit.remarks.append("The current policy is post-quantum. To check a release's proof, verify it.")
+            audit.remarks.append("The audit does not check whether each release's proof is post-quantum.")
         check_split_view_proofs(audit, audit.replay.split_views, "this copy")
         yield audit
 

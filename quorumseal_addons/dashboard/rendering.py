@@ -15,6 +15,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from quorumseal.frozen import Frozen, format_timestamp
+from quorumseal.record.key_kinds import KEY_KIND_LIMITS
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import visible
@@ -88,6 +89,7 @@ def environment() -> Environment:
         span=span_text,
         whole=lambda text: escape(visible(text, limit=len(text))),
     )
+    jinja.globals["KEY_KIND_LIMITS"] = KEY_KIND_LIMITS
     return jinja
 
 

@@ -3,11 +3,13 @@ import csv
 import re
 from hashlib import sha256
 from io import StringIO
+from pathlib import Path
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.statement_notes import Report
 from quorumseal_addons.audit.queries.catalog import QUERIES
@@ -273,3 +275,26 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
 def test_wrong_usage_gets_a_sentence(line: str) -> None:
     answer = run("audit " + line.format(copy=hand_over(AuditHarness())))
     assert (answer.exit, answer.err[0]) == (2, "✗")
+
+
+def test_the_kind_of_key_behind_each_approval_is_named() -> None:
+    org = AuditHarness()
+    org.release(by="carol bob/phone")
+    org.release(action="hold")
+    assert [(row["key_kind"], row["hybrid"]) for row in ask(org, "approvals")][:2] == [
+        ("software-key", False),
+        ("passkey", False),
+    ]
+    assert ask(org, "releases")[0]["key_kinds"] == [
+        "bob: passkey, unlocked",
+        "carol: software key, no touch needed",
+    ]
+    assert ask(org, "revocations")[0]["key_kinds"] == ["alice, carol: software key, no touch needed"]
+    assert "passkey, unlocked" in run(f"audit query approvals --log {hand_over(org)}").text
+
+
+def test_a_classical_log_is_refused_if_the_trust_file_requires_post_quantum_proofs() -> None:
+    arguments = hand_over(org := AuditHarness())
+    Path("trust.json").write_bytes(write_file(replace(org.trust, post_quantum_required=True)))
+    ran = run(f"audit check {arguments} --json")
+    assert (ran.exit, ran.json["code"]) == (3, "release.not_post_quantum")

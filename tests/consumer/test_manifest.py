@@ -140,3 +140,13 @@ def test_junit_is_not_written_through_a_link_and_no_old_report_outlives_a_run(do
     assert ((downloads.directory / "widget.tar.gz").read_bytes(), report.is_file()) == (GOOD, True)
     assert downloads.verify("--manifest absent.json --junit report.xml").exit == 2
     assert not report.exists()
+
+
+def test_an_unreadable_status_file_does_not_hide_a_forgery_in_another_directory(
+    downloads: ConsumerDir,
+) -> None:
+    downloads.put("widget.tar.gz", b"forged")
+    downloads.put("mirror/widget.tar.gz", GOOD)
+    downloads.put("mirror/status.json", b"{")
+    options = write_list(downloads, {"path": "widget.tar.gz"}, {"path": "mirror/widget.tar.gz"})
+    assert codes(downloads, options) == (3, ["artifact.other", "status.unreadable"])

@@ -2,13 +2,14 @@
 """Checks that ``trust update`` never rolls a trust file or its saved status file back."""
 
 import os
+from typing import Any
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import read_trust
 from tests.harness.consumer_dir import ConsumerDir
-from tests.harness.documents import DAY, HOUR
+from tests.harness.documents import DAY, HOUR, subject
 from tests.harness.example_org import FIRST, ROOT, ExampleOrg
 from tests.harness.web import page, serving
 
@@ -155,3 +156,29 @@ def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
     assert not list(downloads.directory.glob("*.draft"))
     assert downloads.answer() == (0, None)
     assert update(downloads, status) == (0, None)
+
+
+@pytest.mark.parametrize(
+    ("lost_action", "again", "is_covered"),
+    [
+        ("revoke", {}, True),
+        ("revoke", {"artifacts": (subject(), subject("more", b"more"))}, True),
+        ("hold", {}, True),
+        ("hold", {"action": "hold"}, True),
+        ("revoke", {"action": "hold"}, False),
+        ("revoke", {"artifacts": ()}, False),
+        ("revoke", {"version": "1.1"}, False),
+        ("revoke", {"product": "gadget"}, False),
+    ],
+)
+def test_a_lost_revocation_must_be_covered_by_another(
+    downloads: ConsumerDir, lost_action: str, again: dict[str, Any], is_covered: bool
+) -> None:
+    acme, other = downloads.acme, ExampleOrg()
+    other.release(action=lost_action)
+    downloads.put("trust.status.json", other.status())
+    acme.now += HOUR
+    acme.change()
+    changes: dict[str, Any] = {"action": "revoke", **again}
+    acme.release(**changes)
+    assert update(downloads, acme.status()) == ((0, None) if is_covered else (3, "status.forgets"))

@@ -127,3 +127,12 @@ def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixtu
         (True, None),
         (False, "bundle.missing"),
     ]
+
+
+def test_a_classical_proof_of_an_image_is_refused_if_required(site: ImageHarness, verify: Verify) -> None:
+    site.commit("1.0", site.push("1.0"))
+    site.work()
+    assert verify("widget:1.0") == "1.0"
+    trust = site.directory / "trust.json"
+    trust.write_text(json.dumps({**json.loads(trust.read_text()), "post_quantum_required": True}))
+    assert verify("widget:1.0") == "release.not_post_quantum"

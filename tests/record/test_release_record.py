@@ -9,6 +9,7 @@ from quorumseal.frozen import plain, replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
 from quorumseal.record.finding_types import Finding
+from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, digests_to_read
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
@@ -16,6 +17,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.statement_notes import DecisionNotes, Evidence, Extension, Reminder, Report
 from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
 from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
+from tests.harness.keys import key, owner
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
 
@@ -327,3 +329,25 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
     record = org.record()
     assert record.request(resumed.digest).seats[0].signed[0].is_renewed
     assert record.timeline[-1].what == "renewed their approval without a new review"
+
+
+@pytest.mark.parametrize(
+    ("labels", "kind"),
+    [("bob/phone", "passkey, unlocked"), ("bob/phone bob", "software key, no touch needed")],
+)
+def test_an_approval_names_the_kind_of_key_that_fills_the_seat(labels: str, kind: str) -> None:
+    org = OrgWithFindings()
+    asked = org.submit_request()
+    for label in (*labels.split(), "carol"):
+        org.wait(MINUTE)  # Otherwise, a signer's second approval would be a duplicate of the first.
+        org.approve(asked, label)
+    assert dict(org.record().request(asked.digest).key_kinds)["bob"].text == kind
+
+
+def test_signers_are_grouped_by_their_kind_of_key() -> None:
+    labels = ("bob/stick", "alice/p256-stick", "carol/hybrid/stick", "dan/hybrid")
+    assert group_by_key_kind((owner(label), KeyKind.of(key(label))) for label in labels) == [
+        ("hybrid security key, touched", "carol"),
+        ("hybrid software key, no touch needed", "dan"),
+        ("security key, touched", "alice, bob"),
+    ]

@@ -13,6 +13,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal_addons.release_key.signatures import RELEASED_FILES, RELEASED_IMAGE, messages_of
+from quorumseal_addons.release_key.signing_host import create_host_state, read_host_state
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import MINUTE, need, revoked_keys, subject
 from tests.harness.grpc_org import error_of
@@ -185,3 +186,12 @@ def test_the_key_signs_nothing_under_settings_that_this_version_cannot_read(
     keeper.org.change_by_newer_version()
     keeper.org.cosign_checkpoint()
     assert error(keeper, keeper.question(request)) == "policy.unreadable"
+
+
+def test_a_host_that_requires_post_quantum_proofs_adopts_no_classical_policy(
+    keeper: ReleaseKeyHarness,
+) -> None:
+    trust = replace(keeper.org.trust, post_quantum_required=True)
+    create_host_state(keeper.directory, trust)
+    assert error(keeper, keeper.question(keeper.org.release())) == "release.not_post_quantum"
+    assert read_host_state(keeper.directory).trust == trust

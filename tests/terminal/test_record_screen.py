@@ -132,6 +132,9 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
           ! engineering  alice (accepted 1 warning)
           ✓ security     you
 
+        Approvals were signed with
+          software key, no touch needed  alice, carol
+
         To download the bundle:  quorumseal fetch widget@1.0
         """)
     assert org.record().main in drawn(lambda screen: draw_record(screen, org.record(), CAROL, explain=True))

@@ -29,8 +29,8 @@ class AuditQuery(Frozen, kw_only=False):
     """The section heading in ``audit check``, which runs only the queries that have a heading."""
 
 
-_REQUEST: Final = "release action requester approvers why"
-_RELEASE: Final = "release state action requester approvals warnings waivers files why"
+_REQUEST: Final = "release action requester approvers key_kinds why"
+_RELEASE: Final = "release state action requester approvals key_kinds warnings waivers files why"
 
 # fmt: off
 QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
@@ -40,7 +40,7 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
     ),
     "approvals": (
         AuditQuery("Who approved or rejected each request", "decision", "decisions",
-              "release action signer decision roles checks despite passkey key why renews"),
+              "release action signer decision roles checks despite passkey key key_kind hybrid why renews"),
         releases_report.list_decisions,
     ),
     "people": (

@@ -9,6 +9,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import Finding
+from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
@@ -21,7 +22,7 @@ from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import ending_text, find_request, request_text
 from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind, AttachmentReference
-from quorumseal_addons.audit.queries.rows import AuditRow, Cell, texts
+from quorumseal_addons.audit.queries.rows import AuditRow, Cell, key_kinds_text, texts
 
 
 def list_violations(audit: AuditContext) -> Iterator[AuditRow]:
@@ -237,6 +238,11 @@ def describe_ceremony(
             "action": str(ceremony.request.action),
             "requester": _requester(ceremony),
             "approvers": _approvers(ceremony),
+            "key_kinds": key_kinds_text(
+                (signed.decision.signer, KeyKind.of(signed.key))
+                for signed in ceremony.ceremony.decisions
+                if isinstance(signed.decision, Approval)
+            ),
             "why": reason,
             **cells,
         },

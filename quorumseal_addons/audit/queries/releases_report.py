@@ -11,6 +11,7 @@ from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
+from quorumseal.record.key_kinds import KeyKind
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
@@ -22,7 +23,7 @@ from quorumseal.terminal.summary_line import Viewer, verdict_phrase
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import find_request, request_text, warnings_text
 from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
-from quorumseal_addons.audit.queries.rows import AuditRow, texts
+from quorumseal_addons.audit.queries.rows import AuditRow, key_kinds_text, texts
 
 
 class DatedRelease(Frozen):
@@ -76,17 +77,19 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     severity, status = verdict_phrase(record, Viewer())
     by_role = _approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
+    key_kinds = key_kinds_text(main.key_kinds)
     return AuditRow(
         at=release.at,
         mark=severity,
         says=f"{name} {status}",
-        details=("; ".join([f"requested by {main.requester}", *approvals]),),
+        details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds),
         cells={
             "release": name,
             "state": str(record.verdict.state),
             "action": str(main.action),
             "requester": main.requester,
             "approvals": approvals,
+            "key_kinds": key_kinds,
             "warnings": record.verdict.alarms + record.verdict.warnings,
             "waivers": main.waivers,
             "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
@@ -128,7 +131,7 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             roles = tuple(
                 sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))
             )
-            reason = attached.reason(statement)
+            reason, key_kind = attached.reason(statement), KeyKind.of(signed.key)
             named = [role for role in roles if role != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", accepting {warnings_text(accepted)}" if accepted else ""
@@ -138,6 +141,7 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                 at=logged.entry.at,
                 mark=Severity.WARNING if accepted else Severity.FACT,
                 says=f"{statement.signer} {verb} {request_text(ceremony.request)}{how}",
+                details=(key_kind.text,),
                 wrote=texts(reason),
                 cells={
                     "release": ceremony.release,
@@ -149,6 +153,8 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
                     "despite": accepted,
                     "passkey": signed.key.is_passkey,
                     "key": fingerprint(signed.key),
+                    "key_kind": key_kind.type,
+                    "hybrid": key_kind.is_hybrid,
                     "why": reason,
                     "renews": renews,
                 },

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final, TypeAlias
 
 from quorumseal.frozen import Frozen, Plain, format_timestamp, plain
+from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.untrusted_text import visible
 
@@ -45,6 +46,11 @@ class AuditRow(Frozen, kw_only=True):
 def texts(text: str | None) -> tuple[str, ...]:
     """Return a tuple that contains the text, or an empty tuple if there is no text."""
     return (text,) if text else ()
+
+
+def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:
+    """Return one phrase for each kind of key, such as ``alice, bob: security key, touched``."""
+    return tuple(f"{names}: {kind}" for kind, names in group_by_key_kind(approvers))
 
 
 def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:

@@ -18,6 +18,7 @@ LIMITS: Final = (
     "what the coordinator refused or dropped, such as a rejection (ask the signers)",
     "whether someone else was shown a different log (compare their copy with --against)",
     "what was shipped without a request, or whether approvers read what they were shown",
+    "whether a key is really hardware (each kind of key is what the policy lists)",
 )
 """The questions that the log alone can never answer."""
 

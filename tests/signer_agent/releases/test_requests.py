@@ -218,3 +218,14 @@ def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(p
     people.org.submit_request(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")
     assert "Remove widget@1.0.signatures from" in people.run("carol", "approve widget@1.0 --yes").text
+
+
+def test_ds_store_files_in_a_directory_are_left_out_of_a_request(people: CliOrg) -> None:
+    dist = people.directory / "dist"
+    (dist / "docs").mkdir(parents=True)
+    for name in (".DS_Store", "docs/.DS_Store"):
+        (dist / name).write_bytes(b"Finder")
+    assert people.run("rita", "request widget@1.0 dist --yes", exit_code=2).code == "usage.file"
+    (dist / ARTIFACT).write_bytes(GOOD)
+    people.run("rita", "request widget@1.0 dist --yes")
+    assert people.ceremony_states()[0].request.artifacts == (subject(),)

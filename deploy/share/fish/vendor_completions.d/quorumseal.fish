@@ -73,7 +73,7 @@ complete -c quorumseal -n '__quorumseal_after "verify *"' -l require-timestamp -
 complete -c quorumseal -n '__quorumseal_after "verify *"' -l at -x -d 'check validity at this time instead of now'
 complete -c quorumseal -n '__quorumseal_after "verify *"' -l manifest -rF -d 'verify everything listed in this file instead of paths'
 complete -c quorumseal -n '__quorumseal_after "verify *"' -l junit -rF -d 'with --manifest, write the results as JUnit XML'
-complete -c quorumseal -n '__quorumseal_after "verify *"' -l explain -d 'also show the digests and keys that were checked'
+complete -c quorumseal -n '__quorumseal_after "verify *"' -l explain -d 'also show digests, keys, and the kinds of keys'
 complete -c quorumseal -n '__quorumseal_after "verify *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l trust -rF -d 'the file to update (default: trust.json)'
 complete -c quorumseal -n '__quorumseal_after "trust update *"' -l status -rF -d 'a recent status file (default: download it from status_url)'
