@@ -6,5 +6,9 @@
 genuine and forged files of any age. The model in ``oracle`` is told what really happened, and shares no code
 with the kernel.
 
+``forged_ceremonies`` and ``forged_lifetimes`` repeat both simulations with hybrid keys, against an attacker
+who has broken either Ed25519 and P-256, or ML-DSA (see ``hybrid_keys``). ``planted_bugs`` lists bugs that
+these attackers must find.
+
 A failure prints its seed and the sequence of events. To replay it, call ``explore(play, [seed])``.
 """

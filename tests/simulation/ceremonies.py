@@ -3,8 +3,8 @@
 
 from datetime import datetime, timedelta
 from enum import StrEnum
+from typing import Final
 
-from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import write_file
@@ -17,6 +17,7 @@ from tests.harness.documents import (
     GOOD,
     MINUTE,
     START,
+    PolicyFixture,
     approval,
     rejection,
     request,
@@ -24,8 +25,9 @@ from tests.harness.documents import (
     subject,
 )
 from tests.harness.keys import key, owner
-from tests.harness.unchecked_log import HonestWitness, UncheckedLog
+from tests.harness.unchecked_log import HonestWitness
 from tests.simulation import teams
+from tests.simulation.hybrid_keys import HybridLog, finish_policy
 from tests.simulation.oracle.approval import ModelDecision
 from tests.simulation.oracle.ceremony import (
     Event,
@@ -36,7 +38,9 @@ from tests.simulation.oracle.ceremony import (
     judge_verdict,
     judge_witnesses,
 )
+from tests.simulation.oracle.signatures import Verdicts
 from tests.simulation.scenario import RandomScenario, in_words
+from tests.simulation.verdicts import collect_verdicts
 
 
 class Attack(StrEnum):
@@ -57,6 +61,10 @@ class Attack(StrEnum):
     PROLONG = "takes a request that is dated ahead"
 
 
+HIDING_ATTACKS: Final = frozenset({Attack.FORK, Attack.BYPASS, Attack.REOPEN, Attack.CUT, Attack.SPLICE})
+"""The attacks that need a rejection to hide."""
+
+
 def play(story: RandomScenario) -> None:
     HostileCeremony(story).play()
 
@@ -66,17 +74,16 @@ class HostileCeremony:
 
     def __init__(self, story: RandomScenario) -> None:
         self.story = story
-        self.tricks = story.sample(list(Attack), story.choice((0, 0, 0, 0, 1, 1, 1, 1, 2, 3)))
+        self.tricks = self._draw_tricks()
         dated = START + 2 * DAY * self._uses(Attack.PROLONG)
-        # A trick that works would go unnoticed in a ceremony that fails anyway.
-        self.case = teams.draw_case(story, dated, flaws=0.1 if self.tricks else 0.75)
+        self.case = self._draw_case(dated)
         self.settings, self.asked, self.stolen = self.case.settings, self.case.asked, self.case.stolen
         story.tell(*teams.describe(self.case), *(f"the coordinator {attack}" for attack in self.tricks))
         story.reach(*self.tricks)
 
         self.governors = self._draw_governors()
-        self.governance = teams.write_policy(self.settings, " ".join(self.governors))
-        self.now, self.log = START, UncheckedLog(self.governance, START)
+        self.governance = self._write_policy()
+        self.now, self.log = START, HybridLog(self.governance, START)
         honest = [who for who in self.settings.witnesses if who not in self.stolen]
         self.witnesses = [HonestWitness(who, self.governance.root.digest) for who in honest]
         self.sightings: dict[str, dict[tuple[int, str], ModelCosignature]] = {who: {} for who in honest}
@@ -99,7 +106,7 @@ class HostileCeremony:
         self._show(self.log)
         if self._uses(Attack.OUTLIVE, 0.3):
             self._obstruct(EventKind.NEW_POLICY)
-        self.log.add(self.request, sign(self.request, self.label), self._date())
+        self._submit_request()
         for event in self._draw_events():
             self.now += timedelta(seconds=1)
             if isinstance(event, ModelDecision) and event.approves:
@@ -114,22 +121,45 @@ class HostileCeremony:
         self._show(self.log)
         if stolen := " ".join(who for who in self.settings.witnesses if who in self.stolen):
             self.log.cosign(stolen, START)
+        self._publish()
+
+    def _draw_tricks(self) -> list[Attack]:
+        return self.story.sample(list(Attack), self.story.choice((0, 0, 0, 0, 1, 1, 1, 1, 2, 3)))
+
+    def _draw_case(self, dated: datetime) -> teams.RandomCeremony:
+        # A trick that works would go unnoticed in a ceremony that fails anyway.
+        return teams.draw_case(self.story, dated, flaws=0.1 if self.tricks else 0.75)
+
+    def _write_policy(self) -> PolicyFixture:
+        return teams.write_policy(self.settings, " ".join(self.governors))
+
+    def _submit_request(self) -> None:
+        self.log.add(self.request, sign(self.request, self.label), self._date())
+
+    def _submit(self, log: HybridLog, envelope: Envelope, label: str, said: ModelDecision) -> None:  # noqa: ARG002 - for subclasses
+        """Log a decision that was signed with the key ``label``."""
+        self._note(log.add(self.request, envelope, self._date()), said)
+
+    def _publish(self) -> None:
         self._judge(self._bundle())
+
+    def _has_rejection(self) -> bool:
+        return bool(HIDING_ATTACKS.intersection(self.tricks)) or self.story.chance(0.2)
+
+    def _draw_rejection(self) -> ModelDecision:
+        return teams.draw_rejection(self.story, self.case)
 
     def _draw_governors(self) -> list[str]:
         labels = list(teams.PERSONS[: teams.ROOT_SEATS])
         if self.story.chance(0.05):
-            labels = self.story.some(("alice", "alice/2", "bob/phone", "builder"), 0.8) or ["mallory"]
+            labels = self.story.some(("alice", "alice/p256", "bob/phone", "builder"), 0.8) or ["mallory"]
         self.story.tell(f"the policy is signed by {in_words(labels)}")
         return labels
 
     def _draw_events(self) -> list[Event]:
         story, events = self.story, list[Event](self.case.approvals)
-        hides = {Attack.FORK, Attack.BYPASS, Attack.REOPEN, Attack.CUT, Attack.SPLICE}.intersection(
-            self.tricks
-        )
-        if hides or story.chance(0.2):
-            events.append(teams.draw_rejection(story, self.case))
+        if self._has_rejection():
+            events.append(self._draw_rejection())
         events += [EventKind.ABORT] * self._uses(Attack.ABORT) + [EventKind.NEW_POLICY] * self._uses(
             Attack.OUTLIVE, 0.7
         )
@@ -144,7 +174,7 @@ class HostileCeremony:
             return
         self.story.tell(words)
         envelope = approval(label, self.request, self.now, " ".join(said.roles), " ".join(said.checks))
-        self._note(self.log.add(self.request, envelope, self._date()), said)
+        self._submit(self.log, envelope, label, said)
 
     def _forge(self, said: ModelDecision, label: str, words: str) -> Envelope:
         how = self.story.choice(("of another request", "by another's key", "by a stranger", "badly signed"))
@@ -164,19 +194,20 @@ class HostileCeremony:
             label = teams.draw_label(self.story, event.who, by_passkey=event.by_passkey)
             self.story.tell(f"{label} rejects in {in_words(event.roles)}")
             envelope = rejection(label, self.request, self.now, " ".join(event.roles))
-            self._note(log.add(self.request, envelope, self._date()), event)
+            self._submit(log, envelope, label, event)
         elif event is EventKind.ABORT:
             self.story.tell("the coordinator aborts")
             self._note(log.write("abort", self._date(), self.request.digest), event)
         else:
             self.story.tell("the next policy is adopted")
-            self._note(log.adopt(self.governance.next(" ".join(self.governors)), self._date()), event)
+            successor = finish_policy(self.governance.next(" ".join(self.governors)), self.governance.root)
+            self._note(log.adopt(successor, self._date()), event)
             log.governance = self.governance
         self._show(log, 0.5 if is_forked else 1)
         if self._uses(Attack.BYPASS) or not isinstance(event, ModelDecision):
             log.ceremonies = chains
 
-    def _log_again_without_obstacles(self, log: UncheckedLog) -> None:
+    def _log_again_without_obstacles(self, log: HybridLog) -> None:
         for entry in self._without_obstacles(log.ceremonies.pop(self.request.digest)):
             again = log.write(entry.type, self._date(), entry.ceremony, entry.body)
             self._note(again, self._event(entry))
@@ -199,7 +230,7 @@ class HostileCeremony:
             entries = self._without_obstacles(entries)
         return Bundle(signed=self.governance.signed, entries=entries, proofs=proofs)
 
-    def _show(self, log: UncheckedLog, probability: float = 1) -> None:
+    def _show(self, log: HybridLog, probability: float = 1) -> None:
         for witness in self.story.some(self.witnesses, probability):
             has_cosigned = witness.check_and_cosign(log, self.now)
             self.story.tell(f"witness {witness.laptop} looks: {witness.error or 'cosigned'}")
@@ -217,9 +248,8 @@ class HostileCeremony:
             stolen=self.stolen,
             sightings={who: list(seen.values()) for who, seen in self.sightings.items()},
             bundled=[it for entry in bundle.entries if isinstance(it := self._event(entry), ModelDecision)],
-            is_fair=not self.tricks,
+            is_fair=self._is_fair(),
         )
-        story.reach(*judge_witnesses(truth))
 
         right = GOOD, "widget", "1.0"
         wrong = (b"evil", "widget", "1.0"), (GOOD, "gadget", "1.0"), (GOOD, "widget", "1.1")
@@ -233,16 +263,23 @@ class HostileCeremony:
             version=version,
             allow_break_glass=wish.allows_break_glass,
         )
-        try:
-            verify(write_file(bundle), self.governance.trust(), inputs, status=None, at=wish.at)
-            verdict = "accepted"
-        except QuorumsealError as error:
-            verdict = error.code
         story.tell(
             f"on {wish.at:%F} a consumer{' who allows break-glass' * wish.allows_break_glass}"
-            f" takes {content!r} for {product} {version}: {verdict}"
+            f" takes {content!r} for {product} {version}"
         )
-        story.reach(verdict, *judge_verdict(truth, wish, is_accepted=verdict == "accepted"))
+        data = write_file(bundle)
+        verdicts = collect_verdicts(
+            story, lambda trust: verify(data, trust, inputs, status=None, at=wish.at), self.governance.trust()
+        )
+        self._consult_oracle(truth, wish, verdicts)
+
+    def _is_fair(self) -> bool:
+        return not self.tricks
+
+    def _consult_oracle(self, truth: GroundTruth, wish: ModelQuery, verdicts: Verdicts) -> None:
+        self.story.reach(
+            *judge_witnesses(truth), *judge_verdict(truth, wish, is_accepted=verdicts.is_accepted)
+        )
 
     def _uses(self, trick: Attack, probability: float = 1) -> bool:
         return trick in self.tricks and self.story.chance(probability)

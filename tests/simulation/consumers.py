@@ -10,9 +10,16 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, merge_statuses, open_status
-from quorumseal.kernel.verifier import VerificationInput, verify
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from tests.harness.documents import ARTIFACT, DAY, HOUR, PolicyFixture, request, subject
-from tests.harness.unchecked_log import UncheckedLog
+from tests.simulation.hybrid_keys import Forger, HybridLog, KeyMix, finish_policy
+from tests.simulation.oracle.forged_lifetime import (
+    judge_forgery_strength,
+    judge_release_strength,
+    judge_status_strength,
+    usable_laptops,
+)
 from tests.simulation.oracle.history import (
     ROOT_SEATS,
     ApprovedAction,
@@ -22,8 +29,17 @@ from tests.simulation.oracle.history import (
     Status,
 )
 from tests.simulation.oracle.org_lifetime import judge_forgery, judge_release, judge_status
-from tests.simulation.org_lifetime import OrgLifetime, Snapshot, numbers_of, root_of, staff, write_ceremony
+from tests.simulation.oracle.signatures import Algorithm, Verdicts
+from tests.simulation.org_lifetime import (
+    OrgLifetime,
+    Snapshot,
+    numbers_of,
+    root_of,
+    staff,
+    write_ceremony,
+)
 from tests.simulation.scenario import RandomScenario, in_words
+from tests.simulation.verdicts import collect_verdicts
 
 THIEVES: Final = ("mallory", "oscar", "trudy")
 
@@ -40,6 +56,9 @@ def play(story: RandomScenario) -> None:
 
 class VerificationAttempt:
     """One consumer's verification of one bundle, with up to two status files."""
+
+    broken: Algorithm | None = None
+    """The signature algorithm that the attackers can forge, if any."""
 
     def __init__(self, years: OrgLifetime) -> None:
         self.years, self.story = years, years.story
@@ -75,18 +94,27 @@ class VerificationAttempt:
     def _ask_about_release(self, act: ApprovedAction) -> None:
         self.story.tell(f"they have the bundle of act {act.number}")
         statuses = self._draw_statuses(act.era, [], forged=0.3)
-        is_accepted = self._accepts(self.years.records[act].bundle, act.content or "")
+        verdicts = self._verify(self.years.records[act].bundle, act.content or "")
         acts = list(self.years.records)
-        self.story.reach(*judge_release(self.consumer, statuses, act, acts, is_accepted=is_accepted))
+        self.story.reach(
+            *judge_release(self.consumer, statuses, act, acts, is_accepted=verdicts.is_accepted),
+            *judge_release_strength(self.consumer, statuses, act, verdicts),
+        )
+
+    def _impersonate(self, era: PolicyPeriod) -> tuple[list[str], Forger | None]:  # noqa: ARG002 - for subclasses
+        """Return the members of a period whose signatures are forged, and the forger who signs for them."""
+        return [], None
 
     def _ask_about_forgery(self) -> None:
         story, forgery = self.story, self._draw_forgery()
-        governance = self.years.governance[forgery.era]
-        signers = sorted(forgery.era.team.intersection(self.stolen))
         if forgery.has_own_policy:
-            governance, signers = self._forge_policy(governance), list(THIEVES)
+            governance, signers, forger = self._forge_policy(forgery.era), list(THIEVES), None
+        else:
+            governance, (victims, forger) = self.years.governance[forgery.era], self._impersonate(forgery.era)
+            signers = [*sorted(forgery.era.team.intersection(self.stolen)), *victims]
         at = min(self.consumer.at, forgery.era.expires - HOUR)
-        written = UncheckedLog(governance, at)
+        written = HybridLog(governance, at)
+        written.forger = forger
         asked = request(
             story.choice(signers or THIEVES),
             governance.policy,
@@ -103,17 +131,18 @@ class VerificationAttempt:
         statuses = self._draw_statuses(forgery.era, [invented], forged=0.5)
         if forgery.has_own_status:
             self._open(written.status_file(entry, outcomes, at))
-        is_accepted = self._accepts(written.bundle(asked), "evil")
+        verdicts, stolen = self._verify(written.bundle(asked), "evil"), set(self.stolen)
+        usable = usable_laptops(forgery.era, stolen, self.broken)
         story.reach(
-            *judge_forgery(self.consumer, statuses, forgery, set(self.stolen), is_accepted=is_accepted)
+            *judge_forgery(self.consumer, statuses, forgery, usable, is_accepted=verdicts.is_accepted),
+            *judge_forgery_strength(self.consumer, statuses, forgery, stolen, verdicts),
         )
 
     def _draw_forgery(self) -> Forgery:
         """Forge a release, usually under the newest policy for which the attackers have enough laptops."""
         story, eras = self.story, list(self.years.governance)
-        best = max(
-            reversed(eras), key=lambda period: min(ROOT_SEATS, len(period.team.intersection(self.stolen)))
-        )
+        usable = {period: usable_laptops(period, set(self.stolen), self.broken) for period in eras}
+        best = max(reversed(eras), key=lambda period: min(ROOT_SEATS, len(period.team & usable[period])))
         has_own_policy = story.chance(0.35)
         forgery = Forgery(
             era=story.choice((best, best, story.choice(eras))),
@@ -127,14 +156,17 @@ class VerificationAttempt:
         )
         return forgery
 
-    def _forge_policy(self, former: PolicyFixture) -> PolicyFixture:
-        return former.next(
-            " ".join([*self.stolen, *THIEVES]),
-            root=root_of(THIEVES) if self.story.chance(0.5) else None,
+    def _forge_policy(self, era: PolicyPeriod) -> PolicyFixture:
+        former, (victims, forger) = self.years.governance[era], self._impersonate(era)
+        hybrid = set() if self.years.keys is KeyMix.CLASSICAL else set(THIEVES)
+        forged = former.next(
+            " ".join([*self.stolen, *victims, *THIEVES]),
+            root=root_of(THIEVES, hybrid) if self.story.chance(0.5) else None,
             history=self.years.governance[self.years.era].policy.lineage,  # it claims to be the newest
             revoked_keys=(),
-            **staff(THIEVES, 1, "log.thieves.example"),
+            **staff(THIEVES, hybrid, 1, "log.thieves.example"),
         )
+        return finish_policy(forged, former.root, forger)
 
     def _draw_statuses(self, era: PolicyPeriod, invented: list[Outcome], *, forged: float) -> list[Status]:
         """Choose genuine or forged status files, and return those that pass verification."""
@@ -145,9 +177,14 @@ class VerificationAttempt:
                 self._forge_status(snapshot, invented) if is_forged else self._true_status(snapshot)
             )
             self.story.tell(f"  of policy {status.era.number}, as of {status.as_of:%F %H:%M}")
-            if is_opened := self._open(data):
-                statuses.append(status)
+            is_opened = self._open(data)
             self.story.reach(*judge_status(self.consumer, status, is_opened=is_opened))
+            if is_opened:
+                statuses.append(status)
+                is_post_quantum = self.opened[-1].is_post_quantum
+                self.story.reach(
+                    *judge_status_strength(self.consumer, status, is_post_quantum=is_post_quantum)
+                )
         return statuses
 
     def _open(self, status_file: bytes) -> bool:
@@ -174,7 +211,13 @@ class VerificationAttempt:
         )
         has_log_key = written.by == "log"
         status = Status(
-            snapshot.era, snapshot.entry.at, signed_at, snapshot.listed, tuple(recent), has_log_key
+            snapshot.era,
+            snapshot.entry.at,
+            signed_at,
+            snapshot.listed,
+            tuple(recent),
+            has_log_key,
+            cosigners=snapshot.cosigners,
         )
         outcomes, requests = self.years.outcomes(snapshot.listed), [records[act].request for act in recent]
         return status, written.status_file(snapshot.entry, outcomes, signed_at, recent=requests)
@@ -191,28 +234,27 @@ class VerificationAttempt:
             f"they have a forged status with the acts {numbers_of(kept)}"
             f"{f', and the forgery at place {place}' * bool(invented)}"
         )
-        entry, forgers = snapshot.entry, list[str]()
+        entry, cosigners, forgers = snapshot.entry, frozenset[str](), frozenset[str]()
         if outcomes == self.years.outcomes(snapshot.listed) or story.chance(0.8):
-            entry, forgers = written.state(outcomes, at), self.stolen
-            written.cosign(" ".join(forgers), at)
+            entry, cosigners = written.state(outcomes, at), frozenset(self.stolen)
+            forgers = usable_laptops(snapshot.era, cosigners, self.broken)
+            victims, written.forger = self._impersonate(snapshot.era)
+            written.cosign(" ".join([*self.stolen, *victims]), at)
         listed = (*kept[:place], *[None] * len(invented), *kept[place:])
-        status = Status(snapshot.era, entry.at, at, listed, forgers=frozenset(forgers))
+        status = Status(snapshot.era, entry.at, at, listed, forgers=forgers, cosigners=cosigners)
         return status, written.status_file(entry, outcomes, at)
 
-    def _accepts(self, bundle: bytes, content: str) -> bool:
+    def _verify(self, bundle: bytes, content: str) -> Verdicts:
         inputs = VerificationInput(
             files=(ArtifactFile(path=ARTIFACT, sha256=subject(content=content.encode()).digest.sha256),),
             allow_break_glass=self.consumer.allows_break_glass,
         )
-        try:
+
+        def verify_with(trust: TrustFile) -> VerifiedRelease:
             status = merge_statuses(self.opened) if self.opened else None
-            verify(bundle, self.trust, inputs, status=status, at=self.consumer.at)
-            verdict = "accepted"
-        except QuorumsealError as error:
-            verdict = error.code
-        self.story.tell(f"the verdict: {verdict}")
-        self.story.reach(verdict)
-        return verdict == "accepted"
+            return verify(bundle, trust, inputs, status=status, at=self.consumer.at)
+
+        return collect_verdicts(self.story, verify_with, self.trust)
 
     def _draw_snapshot(self, era: PolicyPeriod) -> Snapshot:
         """Choose one of the latest snapshots, one from this policy or the next two, or any snapshot."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulates an honest team of four that releases and revokes through departures, thefts, and lost logs."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from copy import copy
 from dataclasses import replace as replace_fact
 from datetime import datetime
@@ -27,7 +27,8 @@ from tests.harness.documents import (
     subject,
 )
 from tests.harness.example_org import FIRST
-from tests.harness.unchecked_log import HonestWitness, UncheckedLog
+from tests.harness.unchecked_log import HonestWitness
+from tests.simulation.hybrid_keys import HybridLog, KeyMix, finish_policy, hybrid_log, hybrid_signers
 from tests.simulation.oracle.history import LASTS, ROOT_SEATS, SEATS, ApprovedAction, PolicyPeriod
 from tests.simulation.oracle.org_lifetime import judge_draft
 from tests.simulation.scenario import RandomScenario, in_words
@@ -52,34 +53,42 @@ class Snapshot(Frozen):
     """The state of the log at a status entry that witnesses have cosigned."""
 
     era: PolicyPeriod
-    log: UncheckedLog
+    log: HybridLog
     entry: Entry
     listed: tuple[ApprovedAction, ...]
+    cosigners: frozenset[str]
 
 
 class OrgLifetime:
     """One team's history. A single witness checks the log, and honest laptops that are online cosign it."""
 
-    def __init__(self, story: RandomScenario) -> None:
-        self.story, self.now = story, START
+    def __init__(self, story: RandomScenario, keys: KeyMix = KeyMix.CLASSICAL) -> None:
+        self.story, self.keys, self.now = story, keys, START
         team = frozenset(f"member{number}" for number in range(4))
         self.era = PolicyPeriod(0, 0, team, story.randint(1, 2), START + 365 * DAY, seen=(), revoked={})
+        if keys in (KeyMix.HYBRID, KeyMix.MIXED):
+            classical = story.sample(sorted(team), story.choice((1, 1, 2))) if keys is KeyMix.MIXED else []
+            self.era = replace_fact(self.era, hybrid=team.difference(classical) | {"log"})
         self.gone: list[str] = []
         self.records: dict[ApprovedAction, ActionArtifacts] = {}
         self.listed: list[ApprovedAction] = []
         """The acts that the present log knows."""
         self.snapshots: list[Snapshot] = []
         policy = replace(FIRST.policy, rules=RULES, **self._fields(self.era, "log.acme.example/0", []))
-        self.governance = {self.era: PolicyFixture.create_first(root_of(team), policy, " ".join(team))}
-        self.log = UncheckedLog(self.governance[self.era], START)
+        first = PolicyFixture.create_first(root_of(team, self.era.hybrid), policy, " ".join(team))
+        self.governance = {self.era: finish_policy(first, first.root)}
+        self.log = HybridLog(self.governance[self.era], START)
         self.witness = HonestWitness("reader", self.governance[self.era].root.digest)
         self._tell(f"policy 0: {self.era.threshold} of {in_words(team)} must witness")
+        self._tell(f"hybrid keys: {in_words(self.era.hybrid)}")
         self._publish_status()
 
     def step(self) -> None:
         self.now += self.story.choice((HOUR, HOUR, DAY, 5 * DAY, 20 * DAY, 200 * DAY))
         changes = ("departure", "departure", "theft", "theft", "lost log", "lost log", "renewal")
-        if self.now >= self.era.expires or self.story.chance(0.4):
+        if self.keys is KeyMix.MIGRATING and not self.era.hybrid and self.records and self.story.chance(0.6):
+            self._change("migration")
+        elif self.now >= self.era.expires or self.story.chance(0.4):
             self._change(self.story.choice(changes))
         else:
             self._act(self.story.choice(("release", "release", "release", "break-glass", "revoke", "hold")))
@@ -144,15 +153,25 @@ class OrgLifetime:
     def _change(self, kind: str) -> None:
         story, old = self.story, self.era
         new = replace_fact(
-            old, number=old.number + 1, threshold=story.randint(1, 2), expires=self.now + 365 * DAY
+            old,
+            previous=old,
+            number=old.number + 1,
+            threshold=story.randint(1, 2),
+            expires=self.now + 365 * DAY,
         )
         self._tell(f"a {kind}, so policy {new.number}, in which {new.threshold} must witness")
         story.reach(kind)
+        if kind == "migration":
+            new = replace_fact(new, root=old.root + 1, hybrid=old.team | {"log"})
+            self._tell(f"root {new.root}: everyone adds a second key to the same first key")
         if kind in ("departure", "theft"):
             self.gone.append(who := story.choice(sorted(old.team)))
             successor = f"member{len(self.gone) + 3}"
             new = replace_fact(new, root=old.root + 1, team=old.team - {who} | {successor})
             self._tell(f"root {new.root}: {successor} replaces {who}")
+            if old.hybrid and (self.keys is not KeyMix.MIXED or story.chance(0.75)):
+                new = replace_fact(new, hybrid=old.hybrid | {successor})
+                self._tell(f"{successor} has hybrid keys")
             if kind == "theft":
                 # Mistakes live at the border: the last release that the laptop signed for, or the next act.
                 signed = [
@@ -182,11 +201,12 @@ class OrgLifetime:
         origin = f"log.acme.example/{draft.number}" if is_new_log else old.policy.log.origin
         new = old.next(
             " ".join(draft.team & self.era.team),
-            root=root_of(draft.team) if draft.root > self.era.root else None,
+            root=root_of(draft.team, draft.hybrid) if draft.root > self.era.root else None,
             **self._fields(draft, origin, listed),
         )
+        new = finish_policy(new, old.root)
         if is_new_log:
-            written = UncheckedLog(new, self.now, inherited=self.outcomes(listed))
+            written = HybridLog(new, self.now, inherited=self.outcomes(listed))
         else:
             (written := self.log.fork()).adopt(new, self.now)
         is_cosigned = copy(self.witness).check_and_cosign(written.fork(), self.now)
@@ -216,7 +236,7 @@ class OrgLifetime:
             for who, first in era.revoked.items()
         )
         return {
-            **staff(era.team, era.threshold, origin),
+            **staff(era.team, era.hybrid, era.threshold, origin),
             "expires": era.expires,
             "seen": head(era.seen),
             "revoked_keys": tuple(key for keys in revoked for key in keys),
@@ -225,9 +245,16 @@ class OrgLifetime:
     def _publish_status(self) -> None:
         entry = self.log.state(self.outcomes(self.listed), self.now)
         self._read_outcomes()
-        self.log.cosign(" ".join(sorted(self.era.team)[: self.era.threshold]), self.now)
+        cosigners = sorted(self.era.team)[: self.era.threshold]
+        self.log.cosign(" ".join(cosigners), self.now)
         self.snapshots.append(
-            Snapshot(era=self.era, log=self.log.fork(), entry=entry, listed=tuple(self.listed))
+            Snapshot(
+                era=self.era,
+                log=self.log.fork(),
+                entry=entry,
+                listed=tuple(self.listed),
+                cosigners=frozenset(cosigners),
+            )
         )
 
     def _read_outcomes(self) -> tuple[Outcome, ...]:
@@ -245,19 +272,19 @@ def numbers_of(acts: Iterable[ApprovedAction]) -> str:
     return str(sorted(act.number for act in acts))
 
 
-def root_of(team: Iterable[str]) -> Root:
-    signers = tuple(signer(who, "root") for who in sorted(team))
+def root_of(team: Iterable[str], hybrid: Set[str]) -> Root:
+    signers = hybrid_signers((signer(who, "root") for who in sorted(team)), hybrid)
     return Root(organisation="acme", quorum=(need("root", ROOT_SEATS),), signers=signers)
 
 
-def staff(team: Iterable[str], threshold: int, origin: str) -> dict[str, Any]:
+def staff(team: Iterable[str], hybrid: Set[str], threshold: int, origin: str) -> dict[str, Any]:
     """Return the fields of a policy in which these people approve and witness."""
     members = sorted(team)
-    signers = tuple(signer(who, "team") for who in members)
-    return {"signers": signers, "log": log(" ".join(members), threshold, origin=origin)}
+    signers = hybrid_signers((signer(who, "team") for who in members), hybrid)
+    return {"signers": signers, "log": hybrid_log(log(" ".join(members), threshold, origin=origin), hybrid)}
 
 
-def write_ceremony(written: UncheckedLog, asked: Request, approvers: Iterable[str], at: datetime) -> Entry:
+def write_ceremony(written: HybridLog, asked: Request, approvers: Iterable[str], at: datetime) -> Entry:
     written.add(asked, sign(asked, asked.signer), at)
     for who in approvers:
         written.add(asked, approval(who, asked, at, "team"), at)

@@ -14,6 +14,7 @@ class RandomScenario(Random):
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
+        self.number = seed
         self.lines: list[str] = []
         self.reached: Counter[str] = Counter()
         """Kinds of event and of verdict, so that a run can show that it was not vacuous."""
@@ -26,6 +27,10 @@ class RandomScenario(Random):
 
     def chance(self, probability: float) -> bool:
         return self.random() < probability
+
+    def in_turn(self, items: Sequence[_Item]) -> _Item:
+        """Choose by the seed, so that a short run of consecutive seeds still covers every item."""
+        return items[self.number % len(items)]
 
     def some(self, items: Sequence[_Item], probability: float = 0.5) -> list[_Item]:
         return [item for item in items if self.chance(probability)]
@@ -43,6 +48,10 @@ def explore(play: Callable[[RandomScenario], None], seeds: Iterable[int]) -> Cou
             raise
         reached += story.reached
     return reached
+
+
+def assert_reached(reached: Counter[str], kinds: Iterable[str]) -> None:
+    assert [kind for kind in kinds if not reached[kind]] == [], f"the run was vacuous; it reached {reached}"
 
 
 def in_words(names: Iterable[str]) -> str:

@@ -34,11 +34,17 @@ class RandomCeremony(Frozen):
         return is_approved(self.settings, self.asked, self.approvals)
 
 
-def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> RandomCeremony:
+def draw_case(
+    story: RandomScenario, dated: datetime, *, flaws: float, has_passkeys: bool = True
+) -> RandomCeremony:
     """Return a request that is barely approved or barely not approved, since bugs occur at that boundary."""
     action = story.choice(["release"] * 8 + ["break-glass"] * 3 + ["revoke", "hold"])
     is_raid = story.chance(0.2)
-    while not (case := _draw_any_case(story, action, dated, is_raid=is_raid)).is_approved:
+
+    def allowed(case: RandomCeremony) -> RandomCeremony:
+        return case if has_passkeys else _without_passkeys(case)
+
+    while not (case := allowed(_draw_any_case(story, action, dated, is_raid=is_raid))).is_approved:
         pass
     for spare in story.some(case.approvals, 0.9):
         fewer = replace(
@@ -48,8 +54,13 @@ def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> Random
     if not story.chance(flaws):
         return case
     # Most changes change nothing, so look for one that does.
-    changed = [_change_one_fact(story, case) for _ in range(2)]
+    changed = [allowed(_change_one_fact(story, case)) for _ in range(2)]
     return next((ceremony for ceremony in changed if not ceremony.is_approved), changed[0])
+
+
+def _without_passkeys(case: RandomCeremony) -> RandomCeremony:
+    approvals = tuple(replace_fact(decision, by_passkey=False) for decision in case.approvals)
+    return replace(case, asked=replace_fact(case.asked, by_passkey=False), approvals=approvals)
 
 
 def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
@@ -128,11 +139,13 @@ def draw_approval(story: RandomScenario, who: str) -> ModelDecision:
     )
 
 
-def draw_rejection(story: RandomScenario, case: RandomCeremony) -> ModelDecision:
+def draw_rejection(
+    story: RandomScenario, case: RandomCeremony, *, has_passkeys: bool = True
+) -> ModelDecision:
     concerned = (case.asked.who, case.asked.on_behalf_of or case.asked.who, case.approvals[0].who)
     return ModelDecision(
         who=story.choice((*SIGNERS, *concerned)),
-        by_passkey=story.chance(0.3),
+        by_passkey=story.chance(0.3) and has_passkeys,
         approves=False,
         roles=frozenset(story.some(ROLES)),
         checks=frozenset(),
@@ -157,12 +170,12 @@ def describe(case: RandomCeremony) -> Iterator[str]:
 
 
 def draw_label(story: RandomScenario, who: str, *, by_passkey: bool) -> str:
-    """Return the label of a key for this signer. Each signer has two keys besides a passkey."""
-    return f"{who}/phone" if by_passkey else story.choice((who, f"{who}/2"))
+    """Return the label of a key. Each signer has an Ed25519 key, a P-256 key, and a passkey."""
+    return f"{who}/phone" if by_passkey else story.choice((who, f"{who}/p256"))
 
 
 def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
-    keys = {who: f"{who} {who}/2 {who}/phone" for who in SIGNERS}
+    keys = {who: f"{who} {who}/p256 {who}/phone" for who in SIGNERS}
     root = Root(
         organisation="acme",
         quorum=(need("root", ROOT_SEATS),),

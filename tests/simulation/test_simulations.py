@@ -3,14 +3,13 @@
 
 import ast
 import sys
-from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.simulation import ceremonies, consumers, oracle
-from tests.simulation.scenario import RandomScenario, explore
+from tests.simulation.scenario import RandomScenario, assert_reached, explore
 
 
 @pytest.mark.slow
@@ -87,7 +86,3 @@ def test_a_broken_promise_comes_with_its_seed_and_its_story() -> None:
         explore(play, [17])
 
     assert failure.value.__notes__ == ["The story of seed 17:\n  mallory approves alone"]
-
-
-def assert_reached(reached: Counter[str], kinds: Iterable[str]) -> None:
-    assert [kind for kind in kinds if not reached[kind]] == [], f"the run was vacuous; it reached {reached}"

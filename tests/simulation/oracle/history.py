@@ -25,6 +25,14 @@ class PolicyPeriod:
     seen: tuple["ApprovedAction", ...]
     revoked: Mapping[str, int]
     """The number of the first act in which a laptop no longer counts."""
+    hybrid: frozenset[str] = frozenset()
+    """The members whose keys are hybrid, and "log" if the log's key is. Only a new root changes this set."""
+    previous: "PolicyPeriod | None" = None
+
+    @property
+    def signed_by(self) -> frozenset[str]:
+        """The members who signed the policy, and also its root if that is new."""
+        return self.team & (self.previous or self).team
 
 
 @dataclass(frozen=True, eq=False)
@@ -73,7 +81,9 @@ class Status:
     recent: tuple[ApprovedAction, ...] = ()
     has_log_key: bool = True
     forgers: frozenset[str] | None = None
-    """The stolen laptops that cosigned its list, if that is forged."""
+    """The laptops for which the attacker could cosign its list, if that is forged."""
+    cosigners: frozenset[str] = frozenset()
+    """The laptops that really cosigned its list, whether honest or stolen."""
 
     @property
     def tells(self) -> list[ApprovedAction]:

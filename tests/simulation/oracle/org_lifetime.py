@@ -79,7 +79,7 @@ def judge_forgery(
     consumer: Consumer, statuses: Sequence[Status], forgery: Forgery, stolen: Set[str], *, is_accepted: bool
 ) -> Iterator[str]:
     """Check the verdict on a forgery against the last two rows of "What an attacker can do"."""
-    era, status = forgery.era, _deciding(statuses)
+    era, status = forgery.era, deciding_status(statuses)
     if not is_accepted:
         yield "a forgery is refused"
         return
@@ -96,7 +96,7 @@ def judge_forgery(
 
     objections = [*_objections_of_trust(consumer, statuses, era)]
     promise(not objections, f"no release is accepted if {' and '.join(objections)}")
-    newest = _newest(era, status)
+    newest = newest_period(era, status)
     usable = stolen - newest.revoked.keys()
     seated = usable & era.team & (newest.team if forgery.action == "break-glass" else era.team)
     promise(len(seated) >= SEATS[forgery.action], "thieves need a quorum of keys that count")
@@ -111,8 +111,8 @@ def judge_forgery(
 
 def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: PolicyPeriod) -> Iterator[str]:
     """Yield the reasons why this consumer accepts no release from that policy period."""
-    status, at = _deciding(statuses), consumer.at
-    if consumer.has_oldest_policy and _newest(era, status).number < consumer.pinned.number:
+    status, at = deciding_status(statuses), consumer.at
+    if consumer.has_oldest_policy and newest_period(era, status).number < consumer.pinned.number:
         yield "the trust file knows a later policy"
     if status is None:
         if consumer.requires_status:
@@ -136,11 +136,11 @@ def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: Po
 
 
 def _objections(consumer: Consumer, statuses: Sequence[Status], act: ApprovedAction) -> Iterator[str]:
-    status = _deciding(statuses)
-    newest = _newest(act.era, status)
+    status = deciding_status(statuses)
+    newest = newest_period(act.era, status)
     if status and status.forgers is None and act.era is not newest and act not in status.listed:
         yield "it was lost with a log"
-    void = {who for who, first in newest.revoked.items() if act.number >= first}
+    void = void_laptops(newest, act)
     if act.requester in void or len(act.approvers - void) < SEATS[act.action]:
         yield "it needed a revoked key"
     if not _can_witness(act.era, act.witnesses - void):
@@ -151,7 +151,8 @@ def _objections(consumer: Consumer, statuses: Sequence[Status], act: ApprovedAct
     if act.action == "break-glass":
         if consumer.at >= act.at + LASTS:
             yield "a break-glass has ended"
-        if act.requester not in newest.team or len(act.approvers & newest.team) < SEATS[act.action]:
+        remaining = unchanged_members(act.era, newest)
+        if act.requester not in remaining or len(act.approvers & remaining) < SEATS[act.action]:
             yield "the people of a break-glass have left"
         if not consumer.allows_break_glass:
             yield "a break-glass is not allowed"
@@ -164,14 +165,24 @@ def _applies(other: ApprovedAction, release: ApprovedAction, consumer: Consumer)
     return is_named and other.forbids_at(consumer.at) and other not in release.lifts
 
 
-def _deciding(statuses: Sequence[Status]) -> Status | None:
-    def progress(status: Status) -> tuple[int, int, datetime, datetime]:
-        return status.era.number, len(status.listed), status.as_of, status.signed_at
-
-    return max(statuses, key=progress, default=None)
+def deciding_status(statuses: Sequence[Status]) -> Status | None:
+    return max(statuses, key=progress_of, default=None)
 
 
-def _newest(era: PolicyPeriod, status: Status | None) -> PolicyPeriod:
+def progress_of(status: Status) -> tuple[int, int, datetime, datetime]:
+    return status.era.number, len(status.listed), status.as_of, status.signed_at
+
+
+def void_laptops(newest: PolicyPeriod, act: ApprovedAction) -> set[str]:
+    return {who for who, first in newest.revoked.items() if act.number >= first}
+
+
+def unchanged_members(era: PolicyPeriod, newest: PolicyPeriod) -> frozenset[str]:
+    """Return the members who have the same keys in both periods. Adding a second key changes a key."""
+    return (era.team & newest.team) - (era.hybrid ^ newest.hybrid)
+
+
+def newest_period(era: PolicyPeriod, status: Status | None) -> PolicyPeriod:
     return status.era if status and status.era.number > era.number else era
 
 
