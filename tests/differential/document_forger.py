@@ -3,6 +3,7 @@
 
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import IN_TOTO, NOTHING
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.proofs.log.merkle import leaf_hash
@@ -13,7 +14,8 @@ from quorumseal.proofs.strict_json.values import digest_of, format_timestamp
 from tests.differential.checkpoints import prove_last
 from tests.differential.json_mutations import Json, Meddler
 from tests.differential.keys import MalformedSigner, honest_pen
-from tests.differential.scenarios import ARTIFACTS, POLICY, ROLES, ROOT
+from tests.differential.scenarios import ARTIFACTS, HYBRID_LABELS, POLICY, ROLES, ROOT
+from tests.differential.second_keys import SecondKey, honest_second_key
 from tests.harness import example_org
 from tests.harness.documents import DAY, MINUTE, START, request
 from tests.harness.keys import key, owner
@@ -32,8 +34,9 @@ class Forger:
 
     def __init__(self, meddle: Meddler) -> None:
         self._meddle, self._now = meddle, START
-        self._odd_pens: dict[str, MalformedSigner] = meddle("keys", {})
+        self._odd_pens: dict[str, MalformedSigner] = meddle("keys", {}) | meddle("unknown-key", {})
         """By the labels of the keys that they replace."""
+        self._second_keys: dict[str, SecondKey] = {}
         self._roots: list[Json] = []
         self._root = ""
         self._lineage: list[str] = []
@@ -47,10 +50,13 @@ class Forger:
 
     def play(self, story: str) -> Json:
         """Perform the story's steps, and return a test case in the format that the Go verifier reads."""
+        steps = story.split()
+        if steps[0] == "hybrid":  # The keys are hybrid from the first root on.
+            self._take(steps.pop(0))
         self._adopt_root()
         self._first_root = self._root
         self._trust = {**_TRUST, "root": self._root}
-        for step in self._meddle("story", story.split()):
+        for step in self._meddle("story", steps):
             self._now += MINUTE
             self._take(step)
         question = {
@@ -70,6 +76,10 @@ class Forger:
 
     def _take(self, step: str) -> None:
         match step:
+            case "hybrid":
+                self._add_second_keys()
+            case "require-post-quantum":
+                self._trust |= {"post_quantum_required": True}
             case "root":
                 self._adopt_root()
             case "retired-root":
@@ -125,6 +135,11 @@ class Forger:
             case _:
                 raise ValueError(step)
 
+    def _add_second_keys(self) -> None:
+        """Sign with second keys from now on, and list them in all later roots and policies."""
+        honest = {label: honest_second_key(label) for label in self._meddle("hybrid-keys", HYBRID_LABELS)}
+        self._second_keys = honest | self._meddle("second-keys", {})
+
     def _adopt_root(self) -> None:
         links = {"previous": self._root} if self._root else {}
         root = self._meddle("root", {**self._with_odd_keys(_ROOT), **links})
@@ -148,10 +163,16 @@ class Forger:
         self._adopt_policy()
 
     def _pen_of(self, label: str) -> MalformedSigner:
-        return self._odd_pens.get(label) or honest_pen(label)
+        pen, second = self._odd_pens.get(label) or honest_pen(label), self._second_keys.get(label)
+        if second is None:
+            return pen
+        listed = pen.listed | {"mldsa44": second.listed} if second.listed else pen.listed
+        return replace(pen, listed=listed, second=second)
 
     def _with_odd_keys(self, draft: Json) -> Json:
-        keys = {key(label).public: pen.listed for label, pen in self._odd_pens.items()}
+        keys = {
+            key(label).public: self._pen_of(label).listed for label in (*self._odd_pens, *self._second_keys)
+        }
         return dict(_substitute(draft, keys)) if keys else draft
 
     def _ceremony(self, by: str, approvers: str, **changes: Any) -> list[Json]:
@@ -211,9 +232,16 @@ class Forger:
         payload = self._meddle("payload", payload)
         message = pre_authentication_encoding(PAYLOAD_TYPE, payload)
         pens = sorted(map(self._pen_of, self._meddle("signers", by)), key=lambda pen: pen.id)
-        signatures = [{"keyid": pen.id, "sig": encode_base64(pen.sign(message))} for pen in pens]
+        signatures = [self._signature(pen, message) for pen in pens]
         envelope = {"payload": encode_base64(payload), "payloadType": PAYLOAD_TYPE, "signatures": signatures}
         return self._meddle("envelope", envelope), digest_of(payload)
+
+    def _signature(self, pen: MalformedSigner, message: bytes) -> Json:
+        signature = {"keyid": pen.id, "sig": encode_base64(pen.sign(message))}
+        if pen.second is None:
+            return signature
+        signature["mldsa44"] = encode_base64(pen.second.raw + pen.second.sign(message))
+        return dict(self._meddle("second-signature", (signature, message, pen.second))[0])
 
     def _write(self, kind: str, **fields: Any) -> Json:
         usual = {"type": kind, "at": format_timestamp(self._now), "policy": self._lineage[-1]}

@@ -50,7 +50,10 @@ _ODD_INSTANTS: Final = (
     *(f"2027-01-04T{time}" for time in ("09:00:00.000z", "09:00:00.000+00:00", "9:00:00.000Z")),
     *("1999-12-31T23:59:59.999Z", "2999-12-31T23:59:59.999Z"),
 )
-_OPTIONAL: Final = "notes previous ceremony body application uri until on_behalf_of status_url oldest_policy"
+_OPTIONAL: Final = (
+    "notes previous ceremony body application uri until on_behalf_of status_url oldest_policy"
+    " mldsa44 post_quantum_required"
+)
 
 
 class FieldValuePool:

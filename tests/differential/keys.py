@@ -16,8 +16,9 @@ from nacl.bindings import crypto_scalarmult_ed25519_base_noclamp as times_base
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.encodings import encode_base64, ssh_string
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.differential.byte_mutations import damage
+from tests.differential.byte_mutations import JSON, damage, respell
 from tests.differential.json_mutations import Json, change_text
+from tests.differential.second_keys import SecondKey
 from tests.harness.authenticators import PAGE
 from tests.harness.keys import key, secret
 
@@ -38,7 +39,7 @@ _ASPECTS: Final = {
     "ecdsa-p256-sha256": "none listing point scalar integer der bytes",
     "security-key-ed25519": "none listing point nonce scalar bytes application flags flags type",
     "security-key-ecdsa-p256-sha256": "none listing point scalar integer bytes application flags flags type",
-    _PASSKEY: "none listing point scalar integer bytes application flags flags type client client",
+    _PASSKEY: "none listing point scalar integer bytes application flags flags type client client client",
 }
 """What can be odd under each scheme."""
 _PAGES: Final = (
@@ -50,9 +51,12 @@ _PAGES: Final = (
 _CLIENT_ENDS: Final = (
     *(b"}", b"", b"} ", b',"crossOrigin":true}', b',"topOrigin":"x"}', b',"crossOrigin":false,}'),
     *(b',"crossOrigin":false,"%b' % rest for rest in (b"", b'more":1}', b"\xff", b'crossOrigin":true}')),
-    *(
-        b',"crossOrigin":false,"'.ljust(length, b"x") for length in range(668, 684)
-    ),  # about 1,024 bytes in all
+    *(b',"crossOrigin":%b}' % value for value in (b"0", b"null", b'"false"', b"[]")),
+    *(b',"more":%b}' % value for value in (b"null", b"1.5", b"-0", b'{"a":1,"a":1}', b'"\xc3\xa9"')),
+    *(b',"more":%b%b}' % (b"[" * depth, b"]" * depth) for depth in (31, 32)),
+    *(b',"topOrigin":null}', b',"origin":"https://evil.example"}', b',"\xc3\xa9":1}'),
+    # These make signatures of about 1,024 bytes.
+    *(b',"more":"'.ljust(length, b"x") + b'"}' for length in range(666, 682)),
 )
 
 
@@ -62,6 +66,7 @@ class MalformedSigner(Frozen, eq=False):
     listed: Json
     bare: bytes
     sign: Callable[[bytes], bytes]
+    second: SecondKey | None = None
 
     @property
     def id(self) -> str:
@@ -177,6 +182,7 @@ class _OddKey:
             start = b'{"type":"webauthn.get","challenge":"%b","origin":"%b"' % (challenge, application)
             usual = start + b',"crossOrigin":false}'
             others = [usual.replace(b"get", b"create"), *(damage(usual, self._chance) for _ in range(4))]
+            others += [respell(usual, JSON, self._chance) for _ in range(20)]
             data = self._pick("client", usual, *others, *(start + end for end in _CLIENT_ENDS))
             origin = self._pick("type", application, application, b"https://evil.example")
             rest = b"".join(map(ssh_string, (origin, data, extensions)))

@@ -6,7 +6,7 @@ from functools import cache, partial
 from random import Random
 from typing import Any, Final
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from tests.differential.byte_mutations import JSON, NOTE, damage, respell
 from tests.differential.document_forger import Forger
 from tests.differential.json_mutations import (
@@ -16,8 +16,9 @@ from tests.differential.json_mutations import (
     change_text,
     change_wildly,
 )
-from tests.differential.keys import odd_pen
-from tests.differential.scenarios import ARTIFACTS, STORIES
+from tests.differential.keys import honest_pen, odd_pen
+from tests.differential.scenarios import ARTIFACTS, HYBRID_LABELS, POST_QUANTUM, STORIES
+from tests.differential.second_keys import change_lines, change_second_signature, odd_second_key
 
 _DOCUMENTS: Final = {
     "root": 5,
@@ -49,12 +50,22 @@ PLACES: Final = {
     "seconds": 1,
     "revoked-key": 1,
     "keys": 12,
+    "unknown-key": 3,
+    "hybrid-keys": 9,
+    "second-keys": 5,
+    "second-signature": 7,
+    "hybrid-lines": 8,
+    "mldsa-seconds": 2,
+    "mldsa-message": 1,
     "statuses": 1,
     "time": 5,
     "question": 6,
 }
 """With their weights."""
-_STORY_WEIGHTS: Final = [(1 if code else 3) / len(story.split()) for story, code in STORIES.items()]
+_STORY_WEIGHTS: Final = [
+    (3 if code in ("", POST_QUANTUM) else 1) / len(story.removeprefix("hybrid ").split())
+    for story, code in STORIES.items()
+]
 """Short stories are cheap, and in one that is refused anyway the error may hide the change."""
 _STEPS: Final = sorted({step for story in STORIES for step in story.split()})
 _SIGNERS: Final = ("alice", "bob", "bob/phone", "bob/2", "carol", "carol/phone", "rita", "ci", "scanner")
@@ -79,8 +90,10 @@ def make_mutant(seed: int) -> Mutant:
         honest, turns = play_honestly(story)
         if turns[places[0]]:
             due = {place: chance.randrange(turns[place] or 1) for place in places}
-            case = Forger(_Meddler(due, _kin_by_story()[story], chance)).play(story)
-            if case != honest:
+            meddler = _Meddler(due, _kin_by_story()[story], chance)
+            case = Forger(meddler).play(story)
+            # New ML-DSA signatures alone also make a case differ, but do not make it a mutant.
+            if meddler.has_changed and case != honest:
                 return Mutant(story=story, places=tuple(places), case=case)
 
 
@@ -117,11 +130,16 @@ class _Meddler:
     def __init__(self, turns: dict[str, int], kin: FieldValuePool, chance: Random) -> None:
         self._turns, self._kin, self._chance = turns, kin, chance
         self._seen = Counter[str]()
+        self.has_changed = False
 
     def __call__(self, place: str, part: Any) -> Any:
         is_due = self._turns.get(place) == self._seen[place]
         self._seen[place] += 1
-        return _change(place, part, self._kin, self._chance) if is_due else part
+        if not is_due:
+            return part
+        changed = _change(place, part, self._kin, self._chance)
+        self.has_changed |= repr(changed) != repr(part)  # Python considers 1 equal to True.
+        return changed
 
 
 def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
@@ -129,6 +147,8 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
         case _ if place in _DOCUMENTS:
             is_wild = chance.random() < 0.4
             return change_wildly(part, kin, chance) if is_wild else change_plausibly(place, part, kin, chance)
+        case "mldsa-message":
+            return damage(part, chance)
         case _ if isinstance(part, bytes):
             ways = NOTE if place in ("checkpoint", "note") else JSON
             return damage(part, chance) if chance.random() < 0.3 else respell(part, ways, chance)
@@ -152,6 +172,24 @@ def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
         case "keys":
             label = chance.choice(("bob", "bob", "bob", "carol", "rita", "bob/root", "log", "alice/witness"))
             return {label: odd_pen(label, chance)}
+        case "unknown-key":
+            pen = honest_pen(label := chance.choice(HYBRID_LABELS))
+            return {label: replace(pen, listed=pen.listed | {"scheme": "future-scheme"})}
+        case "hybrid-keys":
+            classical = chance.sample(part, chance.randint(0, 3))
+            passkeys = chance.sample(("bob/phone", "carol/phone"), chance.randint(0, 2))
+            return (*(label for label in part if label not in classical), *passkeys)
+        case "second-keys":
+            label = chance.choice((*HYBRID_LABELS, "alice/witness", "alice/witness", "release-key"))
+            return {label: odd_second_key(label, chance)}
+        case "second-signature":
+            signature, message, second_key = part
+            return change_second_signature(signature, message, second_key, chance), message, second_key
+        case "hybrid-lines":
+            return change_lines(part, chance)
+        case "mldsa-seconds":
+            seconds = (*part, *part, part[0] - 1, part[0] + 1, 0, 253_402_300_800, 2**63, 2**64 - 1)
+            return chance.sample(seconds, chance.randint(1, 3))
         case "statuses":
             return _insert(part, play_honestly(chance.choice([*STORIES]))[0]["statuses"], chance)
         case "time":

@@ -41,7 +41,14 @@ ARTIFACTS: Final = (
     replace(subject("image", b"image"), uri="oci://registry.acme.example/widget"),
 )
 
-STORIES: Final = {
+HYBRID_LABELS: Final = (
+    *("alice", "bob", "bob/2", "carol", "rita", "ci", "scanner", "log"),
+    *(f"{name}/{use}" for name in ("alice", "bob", "carol") for use in ("root", "witness")),
+)
+"""The keys to which the step ``hybrid`` adds a second key. Passkeys and the release key remain classical."""
+POST_QUANTUM: Final = "verified and post-quantum"
+
+_CLASSICAL_STORIES: Final = {
     "release": "",
     "spare-witness release": "",
     "release-by-phone": "",
@@ -76,4 +83,15 @@ STORIES: Final = {
     "root release status retired-root status": "policy.fork",
     "release policy pin": "policy.too_old",
 }
-"""Each story with the error code that the specification requires, or "" if the release verifies."""
+STORIES: Final = {
+    **_CLASSICAL_STORIES,
+    **{f"hybrid {story}": code or POST_QUANTUM for story, code in _CLASSICAL_STORIES.items()},
+    "hybrid release-by-phone": "",
+    "hybrid require-post-quantum release status": POST_QUANTUM,
+    "hybrid require-post-quantum release-by-phone": "release.not_post_quantum",
+    "require-post-quantum release": "release.not_post_quantum",
+    "release hybrid root release status": "",
+    "release hybrid root pin status": "",
+    "release hybrid root pin release status": POST_QUANTUM,
+}
+"""Each story with the result that the specification requires. The empty string means a classical proof."""

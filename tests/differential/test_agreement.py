@@ -5,10 +5,10 @@ from typing import Final
 
 import pytest
 
-from tests.differential.comparison import compare, describe, judge_in_python
+from tests.differential.comparison import compare, describe, judge_in_python, verdict_of
 from tests.differential.json_mutations import Json
 from tests.differential.mutants import PLACES, play_honestly
-from tests.differential.scenarios import STORIES
+from tests.differential.scenarios import POST_QUANTUM, STORIES
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +21,7 @@ FAULTS_OF_DOCUMENTS: Final = (
 
 def test_each_story_ends_as_the_specification_says(judge_in_go: Callable[[Json], Json]) -> None:
     for judge in judge_in_python, judge_in_go:
-        assert {story: judge(play_honestly(story)[0])["code"] for story in STORIES} == STORIES
+        assert {story: verdict_of(judge(play_honestly(story)[0])) for story in STORIES} == STORIES
 
 
 @pytest.mark.parametrize("half", [0, 1], ids=["even seeds", "odd seeds"])
@@ -33,7 +33,7 @@ def test_both_verifiers_agree_on_mutants(
 
     assert [results for results in judgements if results.python["exit"] != results.go["exit"]] == []
     unlike = [
-        (results.seed, results.python["code"], results.go["code"])
+        (results.seed, verdict_of(results.python), verdict_of(results.go))
         for results in judgements
         if results.python != results.go
     ]
@@ -44,8 +44,9 @@ def test_both_verifiers_agree_on_mutants(
     ] == []
 
     # Agreement is cheap where all mutants fail in one way.
-    answers = Counter(results.python["code"] for results in judgements)
-    assert answers[""] > len(judgements) * 0.15
+    answers = Counter(verdict_of(results.python) for results in judgements)
+    assert answers[""] + answers[POST_QUANTUM] > len(judgements) * 0.15
+    assert min(answers[""], answers[POST_QUANTUM]) > len(judgements) * 0.05
     assert max(answers.values()) < len(judgements) * 0.35
-    assert len(answers) >= count(30, deep=38), "38 are all: the codes of a verifier, and none"
+    assert len(answers) >= count(30, deep=40), "There are 38 error codes and two kinds of acceptance."
     assert {place for results in judgements for place in results.places} == PLACES.keys()

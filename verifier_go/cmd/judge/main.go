@@ -3,7 +3,8 @@
 // Judge verifies many test cases in one process, so that tests can quickly compare this verifier with the
 // Python verifier. It is not shipped.
 //
-// It reads one JSON object per line, and writes one line for each, such as {"exit":3,"code":"quorum.short"}.
+// It reads one JSON object per line, and writes one line for each, such as
+// {"exit":3,"code":"quorum.short","post_quantum":false}.
 package main
 
 import (
@@ -30,8 +31,9 @@ type testCase struct {
 }
 
 type result struct {
-	Exit int    `json:"exit"`
-	Code string `json:"code"`
+	Exit        int    `json:"exit"`
+	Code        string `json:"code"`
+	PostQuantum bool   `json:"post_quantum"`
 }
 
 func main() {
@@ -44,8 +46,10 @@ func main() {
 			log.Fatal(err)
 		}
 		var a result
-		if err := judge(q); err != nil {
-			a = result{rules.AsError(err).Exit(), rules.AsError(err).Code}
+		if release, err := judge(q); err != nil {
+			a = result{Exit: rules.AsError(err).Exit(), Code: rules.AsError(err).Code}
+		} else {
+			a.PostQuantum = release.PostQuantum
 		}
 		if err := out.Encode(a); err != nil {
 			log.Fatal(err)
@@ -53,28 +57,27 @@ func main() {
 	}
 }
 
-func judge(q testCase) error {
+func judge(q testCase) (*rules.Release, error) {
 	trust, err := rules.ReadTrust(q.Trust)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	statuses := make([]*rules.Status, len(q.Statuses))
 	for i, data := range q.Statuses {
 		if statuses[i], err = rules.ReadStatus(data, trust); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	status, err := rules.MergeStatuses(statuses)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var files []rules.File
 	for _, file := range q.Files {
 		files = append(files, rules.File{Path: file.Path, Hash: file.SHA256, InDirectory: file.InDirectory})
 	}
-	_, err = rules.Verify(q.Bundle, rules.Input{
+	return rules.Verify(q.Bundle, rules.Input{
 		Trust: trust, Status: status, Files: files, Product: q.Product, Version: q.Version, At: q.At,
 		Renamed: q.Renamed, AllowBreakGlass: q.AllowBreakGlass, Offline: true,
 	})
-	return err
 }
