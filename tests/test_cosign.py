@@ -22,8 +22,13 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("cosign"), reason="no stock tool read approvals, for lack of cosign"),
 ]
 
-OTHER_KEYS = {"alice": "bob", "alice/p256": "bob/p256"}
-"""For a plain key of each scheme, another of that scheme."""
+OTHER_KEYS = {
+    "alice": "bob",
+    "alice/p256": "bob/p256",
+    "alice/hybrid": "bob/hybrid",
+    "alice/hybrid/p256": "bob/hybrid/p256",
+}
+"""For a classical and a hybrid key of each plain scheme, another key of the same kind."""
 SECOND = b"the second artifact\n"
 ARTIFACTS = (subject(), subject("widget.zip", SECOND))
 RELEASE = request("rita", FIRST.policy, START, artifacts=ARTIFACTS)

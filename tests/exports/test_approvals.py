@@ -22,7 +22,11 @@ from tests.harness.grpc_org import GrpcOrg
 from tests.harness.in_memory_org import POLICY
 
 pytestmark = pytest.mark.slow
-KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
+KEYS = {
+    "alice": "alice alice/p256 alice/2/hybrid/p256",
+    "bob": "bob bob/2/hybrid",
+    "dan": "dan dan/stick dan/2/hybrid/stick",
+}
 
 
 @pytest.fixture
@@ -45,9 +49,14 @@ def export_line(people: CliOrg, asked: Request) -> str:
 
 
 @pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for lack of cosign")
-def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
+@pytest.mark.parametrize(
+    "approvers",
+    ["alice/p256 bob dan/stick", "alice/2/hybrid/p256 bob/2/hybrid dan/2/hybrid/stick"],
+    ids=["classical", "hybrid"],
+)
+def test_each_printed_command_checks_an_approval(people: CliOrg, approvers: str) -> None:
     people.run("rita", "request widget@1.0 widget.tar.gz --yes")
-    asked = people.org.approve(people.ceremony_states()[0].request, "alice/p256 bob dan/stick")
+    asked = people.org.approve(people.ceremony_states()[0].request, approvers)
     rows = people.run("rita", export_line(people, asked)).json["approvals"]
     commands = [row[tool] for row in rows for tool in ("cosign", "openssl", "ssh-keygen") if tool in row]
     assert len(commands) == 5

@@ -16,6 +16,8 @@ from quorumseal.errors import BadSignatureError
 from quorumseal.proofs.signatures import dsse
 from quorumseal.proofs.signatures.keys import (
     Ed25519PrivateKey,
+    HybridPrivateKey,
+    MlDsaPrivateKey,
     P256PrivateKey,
     PrivateKey,
     PublicKey,
@@ -26,6 +28,10 @@ from tests.conftest import DEEP
 ED25519 = Ed25519PrivateKey(b"\x11" * 32)
 P256 = P256PrivateKey(b"\x12" * 32)
 KEYS: dict[str, Ed25519PrivateKey | P256PrivateKey] = {"ed25519": ED25519, "p256": P256}
+SIGNING_KEYS: dict[str, PrivateKey] = {
+    **KEYS,
+    **{f"hybrid {name}": HybridPrivateKey(key, MlDsaPrivateKey(b"\x13" * 32)) for name, key in KEYS.items()},
+}
 GENERATE = {
     "ed25519": ["genpkey", "-algorithm", "ed25519"],
     "p256": ["genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"],
@@ -69,7 +75,7 @@ def verify_with_openssl(
 
 
 @openssl_needed
-@pytest.mark.parametrize("key", KEYS.values(), ids=KEYS)
+@pytest.mark.parametrize("key", SIGNING_KEYS.values(), ids=SIGNING_KEYS)
 def test_openssl_verifies_what_is_signed_and_nothing_else(key: PrivateKey, tmp_path: Path) -> None:
     envelope = dsse.sign_payload(b'{"approved":true}', key)
     signed = dsse.pre_authentication_encoding(dsse.PAYLOAD_TYPE, envelope.payload)
