@@ -19,6 +19,7 @@ from quorumseal.cli.main import main
 from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.witness_checks import WitnessState, append, open_witness_state
+from tests.harness.old_cryptography import DEFECTS, without_mldsa
 
 PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"
@@ -67,6 +68,30 @@ def test_the_command_passes_each_case(
     monkeypatch.chdir(directory)
     exit_code = main(RUNNER["arguments_of"](case))
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("defect", DEFECTS)
+@pytest.mark.parametrize("finds_files", [False, True], ids=["named files", "adjacent status"])
+@pytest.mark.parametrize(
+    "name", ["V8-every-key-is-hybrid", "envelopes-status-has-listed-second-key-and-attackers-signature"]
+)
+def test_the_command_asks_for_a_newer_library_if_it_cannot_check_a_second_signature(
+    name: str,
+    finds_files: bool,
+    defect: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    arguments = RUNNER["arguments_of"](RUNNER["read_case"](CONFORMANCE / "cases" / name))
+    if finds_files:
+        arguments = [argument for argument in arguments if argument not in ("--status", "status.json")]
+    monkeypatch.chdir(CONFORMANCE / "cases" / name)
+    with without_mldsa(defect):
+        exit_code = main(arguments)
+    printed = capsys.readouterr().out
+    assert (exit_code, json.loads(printed)["code"]) == (2, "usage.install")
+    assert "does not support ML-DSA" in printed
 
 
 @pytest.mark.parametrize("directory", LOGS, ids=lambda directory: directory.name)

@@ -104,6 +104,7 @@ CASES: Final[Table] = {
         "An invalid ML-DSA line has another hint": _lines(
             ED25519, _mldsa(MALLORY, edit=_flip_first_bit), MLDSA, KEY
         ),
+        "A spare ML-DSA line states the largest time": _lines(ED25519, _mldsa(at=2**64 - 1), MLDSA, KEY),
         "A second ML-DSA line states other seconds": _lines(ED25519, _mldsa(at=TOO_LATE), MLDSA, KEY),
         "A hybrid witness's later cosignature comes first": _lines(
             _ed25519(at=TOO_LATE), _mldsa(at=TOO_LATE), ED25519, MLDSA, KEY
@@ -130,6 +131,7 @@ CASES: Final[Table] = {
         "The key line is in another proof": _two_proofs(KEY, ED25519 + MLDSA),
         "The ML-DSA line is in another proof": _two_proofs(MLDSA + KEY, ED25519 + KEY),
         "The ML-DSA line has another witness's name": _instead(_mldsa(name=CAROL)),
+        "The ML-DSA line is of the year 10000": _instead(_mldsa(at=253_402_300_800)),
         "The ML-DSA line is one second earlier": _instead(_mldsa(at=SECONDS - 1)),
         "The ML-DSA line is one second later": _instead(_mldsa(at=SECONDS + 1)),
     },

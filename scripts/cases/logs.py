@@ -97,6 +97,9 @@ LOGS: Final[Table] = {
     },
     ("W2", ACCEPTED): {
         "The root hands over to other people": HANDED_OVER.release(),
+        "A new witness pins the second root of the first entry": replace(
+            under(HANDED_OVER.log.governance), pinned=HANDED_OVER.log.governance.root.digest
+        ),
         "A policy was drafted before the last outcome": RELEASED.change(seen=FIRST_HEAD),
         "A key is good until an earlier head": RELEASED.change().change(revoked_keys=revoked_keys("mallory")),
         "The log gets another key": BEGUN.change(log=log("alice", by="log/2")).release(),

@@ -14,6 +14,7 @@ from scripts.cases.organization import (
     BREAK_GLASS,
     FIRST,
     HOLD,
+    PAIR,
     RELEASE,
     REVOKE,
     YEAR,
@@ -112,6 +113,15 @@ ALL_HYBRID: Final = under(
         log=log(APPROVERS, 2, by="log/hybrid"),
     )
 )
+WITH_HYBRID_PASSKEY: Final = _begin(
+    signers=(
+        signer("bob/hybrid/phone", "engineering"),
+        signer("carol", "security"),
+        signer(f"{DAN} dan/hybrid/phone", "security"),
+        signer(RITA, "managers"),
+    ),
+    rules=(replace(RELEASE, quorum=PAIR),),
+)
 MIGRATION: Final = {"root": MIXED_ROOT, "root_by": "alice bob", **USUAL}
 MIGRATED: Final = RELEASED.change(ALICE, **MIGRATION)
 """A classical organization has made a release, and has then moved to hybrid keys."""
@@ -157,6 +167,9 @@ CASES: Final[Table] = {
         "The classical named status does not decide": _keeping(
             CLASSICAL_STATUS.wait(HOUR), GOOD.wait(HOUR).status(ALICE)
         ),
+        "The post-quantum named status wins a tie": _keeping(LISTED, CLASSICAL_STATUS),
+        "The post-quantum kept status wins a tie": _keeping(CLASSICAL_STATUS, LISTED),
+        "A hybrid passkey fills a seat": _release(WITH_HYBRID_PASSKEY, f"bob/hybrid/phone {DAN}"),
         "Classical keys recently held another product": LISTED.with_recent(
             GOOD.release("bob carol", "bob", "hold", product="gadget")
         ),
@@ -172,6 +185,9 @@ CASES: Final[Table] = {
         "The request's key is classical": CLASSICAL_REQUEST,
         "A needed approval is classical": CLASSICAL_APPROVAL,
         "A needed approval is by a passkey": _release(MIXED, f"bob/phone {DAN}"),
+        "Hybrid passkeys count only beside a classical key": _release(
+            WITH_HYBRID_PASSKEY, "bob/hybrid/phone dan/hybrid/phone carol"
+        ),
         "A person with a hybrid key approves with a classical key": _release(MIXED, f"erin/2 {DAN}"),
         "A classical key adds an unlisted second signature": _release(MIXED, f"bob/hybrid {DAN}"),
         "A classical rejection withdraws the hybrid approval": MIXED.ask(RITA)

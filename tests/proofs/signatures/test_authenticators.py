@@ -14,6 +14,7 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE, write_ssh_signature
 from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, read_pem, ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
+from scripts.cases.signatures import CLIENT, passkey
 from tests.harness.authenticators import (
     EXTENDED,
     PAGE,
@@ -72,6 +73,39 @@ def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
         return
     with refuses(BadSignatureError, detail):
         PASSKEY.public.verify(made, b"yes")
+
+
+@pytest.mark.parametrize(
+    "client",
+    [
+        '{"type":"webauthn.get","challenge":"CHALLENGE","origin":"https:\\/\\/approve.acme.example",'
+        '"androidPackageName":"org.mozilla.firefox"}',
+        ' { "origin": "ORIGIN", "challenge": "CHALLENGE", "t\\u0079pe": "webauthn.get", "other": {} }\n',
+    ],
+    ids=["Android", "another order, white space, and escapes"],
+)
+def test_client_data_may_be_written_in_any_valid_json(client: str) -> None:
+    PASSKEY.public.verify(passkey(client=client)(b"yes"), b"yes")
+
+
+@pytest.mark.parametrize(
+    "client",
+    [
+        *(CLIENT.replace("false", value) for value in ("0", "null", '"false"', "true")),
+        *(CLIENT.replace("}", end) for end in (',"topOrigin":null}', ',"other":1.5}', "}}", ',"')),
+        CLIENT.replace("}", ',"\\u006frigin":"https://evil.example"}'),
+        CLIENT.replace("{", '{"origin":"https://evil.example",'),
+        CLIENT.replace("ORIGIN", "ORIGIN.evil.example"),
+        CLIENT.replace("CHALLENGE", "CHALLENGE="),
+        CLIENT.replace("get", "create"),
+        CLIENT.replace('"origin"', '"Origin"'),
+        f"[{CLIENT}]",
+        f"\ufeff{CLIENT}",
+    ],
+)
+def test_client_data_that_is_ambiguous_or_names_another_request_is_refused(client: str) -> None:
+    with refuses(BadSignatureError, "another page"):
+        PASSKEY.public.verify(passkey(client=client)(b"yes"), b"yes")
 
 
 @pytest.mark.parametrize("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
