@@ -78,8 +78,10 @@ def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
 @pytest.mark.parametrize(
     "client",
     [
-        '{"type":"webauthn.get","challenge":"CHALLENGE","origin":"https:\\/\\/approve.acme.example",'
-        '"androidPackageName":"org.mozilla.firefox"}',
+        (
+            '{"type":"webauthn.get","challenge":"CHALLENGE","origin":"https:\\/\\/approve.acme.example",'
+            '"androidPackageName":"org.mozilla.firefox"}'
+        ),
         ' { "origin": "ORIGIN", "challenge": "CHALLENGE", "t\\u0079pe": "webauthn.get", "other": {} }\n',
     ],
     ids=["Android", "another order, white space, and escapes"],
