@@ -41,7 +41,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         for name in ("alice", "carol"):
             team.run(name, "approve widget@1.0 --yes")
         team.publish("widget@1.0")
-        assert team.verify("1.0").exit == 0
+        assert team.verify("1.0", "--json").json["post_quantum"] is True
         assert [path.name for path in runner.iterdir()] == ["widget-1.0.tar.gz"]
         said = (team.computer(OPERATOR) / "coordinator.log").read_text()
         assert "eyJ" not in said + "".join(result.text for result in (impostor, stranger, *asked))

@@ -12,7 +12,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_state import append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
@@ -129,10 +129,11 @@ class FakeTransport:
 
 
 def write_key(path: Path, label: str) -> Path:
-    """Write the Ed25519 key with this label to an unencrypted key file, and return the path."""
+    """Write the Ed25519 or hybrid key with this label to an unencrypted key file, and return the path."""
     key = secret(label)
-    assert isinstance(key, Ed25519PrivateKey)
-    write_key_file(str(path), key, None)
+    first, second = (key.first, key.second) if isinstance(key, HybridPrivateKey) else (key, None)
+    assert isinstance(first, Ed25519PrivateKey)
+    write_key_file(str(path), first, None, second)
     return path
 
 

@@ -53,6 +53,10 @@ def agent(label: str) -> dict[str, Any]:
         ("alice agent code", "thief agent code", "enrollment.signature"),
         ("erin agent code", "erin agent code thief", "enrollment.signature"),
         ("erin agent bob/phone", "erin agent bob/phone", "enrollment.signature"),
+        ("erin/hybrid agent/hybrid erin", "erin/hybrid agent/hybrid", OK),  # Her key gains a second key.
+        ("erin/hybrid agent/hybrid erin", "erin agent/hybrid", "enrollment.signature"),
+        ("erin agent erin/hybrid", "erin agent", "enrollment.signature"),
+        ("erin/hybrid erin code", "erin/hybrid code", "enrollment.agent_key"),
         ("erin erin code", "erin code", "enrollment.agent_key"),
         ("erin agent/p256 code", "erin agent/p256 code", "enrollment.agent_key"),
     ],

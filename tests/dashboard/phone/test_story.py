@@ -40,4 +40,5 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
         team.publish("widget@1.0")
         phone.page.get_by_text("Bundle published").wait_for()
     assert "pia" in team.verify("1.0").text
-    assert team.verify("1.0").exit == 0
+    verified = team.verify("1.0", "--json").json
+    assert (verified["verified"], verified["post_quantum"]) == (True, False)  # A passkey is classical.

@@ -8,6 +8,7 @@ import pty
 import time
 from contextlib import chdir, redirect_stdout
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -58,6 +59,11 @@ def publish_and_verify(team: ProcessOrg, version: str) -> Any:
     return team.verify(version, "--json").json
 
 
+def is_status_hybrid(team: ProcessOrg) -> bool:
+    status_file = json.loads((team.computer("consumer") / "status.json").read_bytes())
+    return "mldsa44" in status_file["status"]["signatures"][0]
+
+
 def test_a_classical_organization_moves_to_hybrid_keys(
     team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,10 +96,7 @@ def test_a_classical_organization_moves_to_hybrid_keys(
     team.run("consumer", "trust update --status status.json")
     assert team.verify("2.0", "--json").json["post_quantum"] is True
     assert team.verify("1.0", "--json").json["verified"] is True
-    assert (
-        b'"mldsa44"'
-        in json.dumps(json.loads((team.computer("consumer") / "status.json").read_bytes())["status"]).encode()
-    )
+    assert is_status_hybrid(team)
 
     team.run("consumer", "trust update --status status.json --require-post-quantum")
     assert team.verify("2.0").exit == 0
@@ -168,3 +171,23 @@ def test_join_explains_both_choices_for_a_hardware_key(
     assert "You need both the device and a file" in " ".join(screen.split())
     assert "is not post-quantum" in " ".join(screen.split())
     assert (joined["key"] != ssh_fingerprint) == is_hybrid
+
+
+def test_an_existing_log_key_gets_a_second_key_that_doctor_checks(team: ProcessOrg) -> None:
+    team.create_organization()
+    make_key(team.computer(OPERATOR) / "id")
+    second = team.run(OPERATOR, "coordinator rotate-key --key id --json").json["key"]
+    assert team.run(OPERATOR, "coordinator rotate-key --json").json["key"] == second
+    for name in ("alice", "bob"):
+        team.sign_proposal(name)
+    team.run(OPERATOR, "coordinator rotate-key")
+    team.release("1.0")
+    assert publish_and_verify(team, "1.0")["post_quantum"] is True
+    assert is_status_hybrid(team)
+
+    team.stop()
+    Path(second).write_bytes(Path(second).read_bytes()[:-40])
+    assert "is damaged" in team.run(OPERATOR, "doctor", exit_code=None).text
+    refused = team.run(OPERATOR, "coordinator run", exit_code=3)
+    assert "key.second_key" in refused.text
+    assert "propose a new log" in refused.text
