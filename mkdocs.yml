@@ -30,6 +30,7 @@ nav:
   - Release:
       - docs/manuals/requester.md
       - docs/manuals/policy-change.md
+      - docs/manuals/retire-releases.md
       - docs/manuals/evidence.md
       - docs/manuals/images.md
       - docs/manuals/ci.md

@@ -14,6 +14,7 @@ from typing import Final
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
 from quorumseal.governance.report_types import PolicyError
 from quorumseal.policy_text.errors import explain_policy_error
+from quorumseal.policy_text.status_size import RETIRE_COMMAND, RETIRE_HINT
 from quorumseal.terminal.error_screen import fact_text, fill_row
 
 _SHOW: Final = ("To see its status, run:", "show {release}")
@@ -39,6 +40,7 @@ _INVITE: Final = ("Ask the operator for a new invitation.",)
 _JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "policy show")
 _WITNESS: Final = ("Ask a witness to run:", "agent run --once")
 _REQUEST_AGAIN: Final = ("A new request is required. For details, run:", "show {release}")
+_RETIRE: Final = (RETIRE_HINT, RETIRE_COMMAND)
 
 # Each row has an error code, a reason, a next step, and optionally a command. Placeholders refer to the
 # error's facts. The first row for a code whose placeholders can all be filled is used. A row whose code is
@@ -100,6 +102,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Attach fewer files, or a single archive."),
     ("request.too_large", "{release} has too many files for the number of approvals that it requires",
      "Release an archive or a checksum file instead."),
+    ("request.no_room", "The status file is too large to accept another {action} request", *_RETIRE),
+    ("request.no_room", "The status file is too large to accept this request", *_RETIRE),
     ("request.name_character", "{name} contains {character}, which is unsafe in a shell or on a screen",
      *_RENAME),
     ("request.name_character", "{name} contains a character that is unsafe in a shell or on a screen",
@@ -157,6 +161,10 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("ceremony.superseded", "This request for {release} was superseded by another request", *_SHOW),
     ("ceremony.void", "The request for {release} ended because a key was blocked or the policy changed",
      *_REQUEST_AGAIN),
+    ("ceremony.no_room", "The request for {release} ended because the status file is full", *_RETIRE),
+    ("decision.no_room", "The bundle of {release} would become too large with another decision",
+     "A veto is still possible, and the requester can cancel the request. For details, run:",
+     "show {release}"),
     ("ceremony.full", "{release} already has enough approvals for your role", *_SHOW),
     ("decision.requester", "{signer} requested {release}, and therefore cannot approve it",
      "To see who can approve it, run:", "show {release}"),
@@ -210,6 +218,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "fetch --log log.transfer"),
     ("proposal.expired", "The proposed policy has already expired", *_REDRAFT),
     ("proposal.too_large", "The proposed policy is too large", *_CORRECT),
+    ("proposal.no_room", "The proposed policy would make the status file too large", *_RETIRE),
     ("proposal.members", "A policy can have at most 64 administrators", *_CORRECT),
     ("proposal.seats", "The rules of a policy can require at most 500 approvals in total", *_CORRECT),
     ("proposal.organisation", "A proposal cannot change the name of the organization", *_CORRECT),
@@ -253,6 +262,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("log.empty", "The organization has not been created yet", "All initial signers must join first."),
     ("coordinator.not_founded", "The organization has not been created yet",
      "All initial signers must join first."),
+    ("status.too_large", "The status file is not published, because verifiers could not read it", *_RETIRE),
     ("log.origin", "An earlier log had the same name", "Ask the operator to start the new log again."),
     ("log.time", "The log contains an entry that is dated in the future or before the previous entry",
      *_CLOCK),

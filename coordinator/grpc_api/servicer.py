@@ -36,6 +36,7 @@ from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment, check_a
 from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.size_limits import MAX_COSIGNATURE_BYTES
 from quorumseal.rules.statement_notes import KeyBlock, Unreadable, attachments_of, statement_notes
 from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
@@ -59,7 +60,6 @@ _Result = TypeVar("_Result")
 
 MAX_STATEMENT_BYTES: Final = MIB
 MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
-_MAX_NOTE_BYTES: Final = 8192
 _COSIGN_COST: Final = 1e-3
 """The estimated CPU seconds that the writer needs for one cosignature."""
 _MAX_BATCH_BYTES: Final = MIB
@@ -216,7 +216,7 @@ class CoordinatorServicer:
         )
 
     async def _cosign(self, request: wire.CosignRequest, slot: ConcurrencySlot) -> Message:
-        require(len(request.note) <= _MAX_NOTE_BYTES, "limit.size")
+        require(len(request.note) <= MAX_COSIGNATURE_BYTES, "limit.size")
         slot.budget.charge(_COSIGN_COST)
         await slot.wait_for(self._writer.cosign(request.note))
         return wire.CosignResponse()

@@ -50,6 +50,7 @@ from quorumseal.rules.state_machine import CoordinatorStateMachine
 MAX_PROPOSALS_PER_CALLER: Final = 3
 """The per-caller limit. Exceeding it evicts the caller's oldest proposal, unless others also sent it."""
 MAX_NEW_PROPOSAL_BYTES: Final = 2 << 20
+"""This excludes the outcomes that a new log inherits, which the status file's size limits."""
 PROPOSAL_LIFETIME: Final = timedelta(days=30)
 _log = logging.getLogger(__name__)
 _POLL_SECONDS: Final = 0.4
@@ -77,7 +78,7 @@ def take_proposal(
         )
         merged = merge_proposals(stored.proposal, signed, state)
         if stored.accounts and account not in stored.accounts:
-            _make_room(transaction, members, account)
+            _make_room(transaction, members, account, is_large=bool(stored.proposal.inherited))
             stored = replace(stored, accounts=(*stored.accounts, account))
         put(transaction, name, replace(stored, proposal=merged))
         return
@@ -87,17 +88,19 @@ def take_proposal(
     check_valid_successor(sent, state, transaction)  # This also bounds the cost of verifying signatures.
     sent = _with_valid_signatures(sent, state)
     require(at < sent.policy.expires, "proposal.expired", expired=sent.policy.expires)
-    size = len(canonical_json(sent.to_json()))
+    size = len(canonical_json(replace(sent, inherited=()).to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
     require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
-    _make_room(transaction, members, account)
+    _make_room(transaction, members, account, is_large=bool(sent.inherited))
     put(transaction, name, StoredProposal(proposal=sent, at=at, accounts=(account,)))
 
 
-def _make_room(transaction: Transaction, members: MemberDirectory, account: str) -> None:
+def _make_room(transaction: Transaction, members: MemberDirectory, account: str, *, is_large: bool) -> None:
+    """Evict a caller's oldest proposals. A caller gets only one that inherits megabytes of outcomes."""
     proposals = members.snapshot.proposals
     own = sorted((proposal.at, name) for name, proposal in proposals.items() if account in proposal.accounts)
-    for _, oldest in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :]:
+    large = (name for _, name in own if is_large and proposals[name].proposal.inherited)
+    for oldest in {*large, *(name for _, name in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :])}:
         if others := tuple(sender for sender in proposals[oldest].accounts if sender != account):
             put(transaction, oldest, replace(proposals[oldest], accounts=others))
         else:

@@ -40,6 +40,7 @@ from quorumseal.cli.doctor_results import (
 from quorumseal.errors import UserFacingError
 from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.keys.key_loader import SSH_AGENT
+from quorumseal.policy_text.status_size import REVOCATIONS_REFUSED, find_size_warning
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.statement_notes import Unreadable
@@ -188,6 +189,9 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         return
     yield passed_check(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
     yield _check_policy_expiry(state, at)
+    if size := find_size_warning(state):
+        make_result = failed_check if size.code == REVOCATIONS_REFUSED else warning
+        yield make_result(size.reason, size.next_step, size.command)
     if isinstance(state.settings, Unreadable):
         says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
         yield failed_check(says, "Upgrade Quorumseal on this server.")

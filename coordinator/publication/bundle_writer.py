@@ -245,7 +245,7 @@ class DirectorySync:
             return 1.0
         began = time.thread_time()
         try:
-            reached, obstacle = self._deliver(), None
+            reached, obstacle = self._deliver(), self._statuses.omission
         except UserFacingError as error:
             reached, obstacle = self._reached, error
         is_new = obstacle is not None and self.obstacle is None

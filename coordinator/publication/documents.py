@@ -10,11 +10,14 @@ from typing import Final
 from coordinator.log.head import LogHead, prove
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
-from quorumseal.kernel.documents import write_file, write_payload
+from quorumseal.error_messages import explain_to_member
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, write_file, write_payload
 from quorumseal.kernel.status_file import StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.rules import index_keys
-from quorumseal.rules.bundle_builder import make_bundle, make_status
+from quorumseal.rules.bundle_builder import make_bundle, make_status, recent_ceremonies
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_store import StoredEntry
 
@@ -41,6 +44,8 @@ class StatusSigner:
         self._lock = threading.Lock()
         self._signed: tuple[object, datetime, bytes | None] | None = None
         self._history = _CommitCache()
+        self.omission: UserFacingError | None = None
+        """An error if the latest status file had no room for a revocation that no witness has cosigned."""
 
     def find_status(self) -> tuple[LogHead | None, bytes | None]:
         """Return the log head and its status file, which is None until witnesses cosign a status entry."""
@@ -71,11 +76,31 @@ class StatusSigner:
         with self._writer.storage.reading(head.state.size) as transaction:
             self._history.move_to(transaction, head.state.first)
             found = make_status(head.state, self._history, partial(prove, transaction), at=at)
+            recent = len(list(recent_ceremonies(head.state, transaction, at=at)))
+        self.omission = _omission_error() if found and len(found[1].recent) < recent else None
         if found is None:
             return None
         signed, status = found
         key = self._writer.keys.key_for(head.state.policy.log)
-        return write_file(StatusFile(signed=signed, status=sign_payload(write_payload(status), key)))
+        payload = write_payload(status)
+        file = write_file(StatusFile(signed=signed, status=sign_payload(payload, key)))
+        # The size limits prevent this failure, except in a log that an earlier version wrote. The last
+        # readable status file must then stay in place, because it still has the earlier revocations.
+        try:
+            for data in (file, payload):
+                read_json(data, max_bytes=MAX_DOCUMENT_BYTES)
+        except FormatError:
+            raise explain_to_member(QuorumsealError("status.too_large")) from None
+        return file
+
+
+def _omission_error() -> UserFacingError:
+    return UserFacingError(
+        "status.incomplete",
+        "The status file has no room for the newest revocations until witnesses cosign the log",
+        "Ask the witnesses to run:",
+        command="quorumseal agent run --once",
+    )
 
 
 class _CommitCache:

@@ -54,6 +54,8 @@ class Health(Frozen):
     """True for the active coordinator, and False for a standby."""
     faults: tuple[UserFacingError, ...]
     """The errors that currently prevent writing or publishing."""
+    warnings: tuple[UserFacingError, ...] = ()
+    """What needs attention before it becomes a fault. ``doctor`` finds these in the database instead."""
 
 
 class MonitoringServer:
@@ -70,7 +72,7 @@ class MonitoringServer:
             def do_GET(self) -> None:
                 if self.path == "/health":
                     now = health()
-                    # Supervisors restart an unhealthy coordinator, which a failing add-on must not cause.
+                    # A failing add-on does not stop releases or revocations, so it must not raise the alarm.
                     is_unhealthy = any(error.code != ADD_ON_FAILED for error in now.faults)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
@@ -141,11 +143,15 @@ def fetch_health(settings: CoordinatorSettings) -> Health | None:
 
 
 def _write_health(health: Health, settings: CoordinatorSettings) -> bytes:
-    faults = [
-        {"code": error.code, "reason": error.reason, "next_step": error.next_step, "command": error.command}
-        for error in health.faults
-    ]
-    return json.dumps({"listen": settings.listen, "serving": health.is_serving, "faults": faults}).encode()
+    faults, warnings = (
+        [
+            {name: getattr(error, name) for name in ("code", "reason", "next_step", "command")}
+            for error in errors
+        ]
+        for errors in (health.faults, health.warnings)
+    )
+    answer = {"listen": settings.listen, "serving": health.is_serving, "faults": faults, "warnings": warnings}
+    return json.dumps(answer).encode()
 
 
 def _read_health(data: bytes, settings: CoordinatorSettings) -> Health:
@@ -207,6 +213,7 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     expires = state.policy.expires.timestamp()
     yield "policy_expiry_timestamp_seconds", "Unix time at which the policy expires.", expires
     yield "log_entries", "Total entries in all of the organization's logs. This never decreases.", state.size
+    yield "status_file_bytes", "Upper bound on the size of the status file, in bytes.", state.status_bytes
     yield "open_requests", "Number of requests that are not yet decided.", len(state.open_ceremonies)
     actions = [ceremony.request.action for ceremony in state.open_ceremonies.values()]
     yield "open_break_glass", "Number of open break-glass requests.", actions.count(Action.BREAK_GLASS)

@@ -32,6 +32,12 @@ groups:
         annotations:
           summary: "Notifications, signatures, or uploads are not being delivered. Releases can still be approved."
           action: "Run `quorumseal doctor` to identify the add-on. Pending deliveries resume after you fix it."
+      - alert: QuorumsealStatusFileLarge
+        expr: quorumseal_status_file_bytes > 2.5 * 1024 * 1024
+        labels: {severity: warning}
+        annotations:
+          summary: "The status file is filling up. The coordinator refuses releases when it reaches 5 MiB."
+          action: "Run `quorumseal doctor`, and ask the policy administrators to retire old releases."
       - alert: QuorumsealWritesWait
         expr: quorumseal_oldest_write_seconds > 5
         for: 1m

@@ -95,6 +95,8 @@ class PolicyContext(Frozen):
     """All approved requests in order, such as releases and revocations."""
     heads: tuple[str, ...]
     """The hash chain over ``outcomes``: ``heads[n]`` is the digest that covers the first n outcomes."""
+    commits: Mapping[str, StoredEntry]
+    """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
     owners: Owners
     first_listed: Mapping[str, int]
     """For each key, the position of the first policy that listed it."""
@@ -145,6 +147,7 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
         history=history,
         outcomes=outcomes,
         heads=heads_of(outcomes),
+        commits={stored.entry.digest: stored for stored in history.find(index_keys.COMMITS)},
         owners=owners_in(history),
         first_listed=first_listed,
         last_listed=last_listed,

@@ -22,11 +22,12 @@ from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_review import sponsors_of
 from quorumseal.governance.report_types import unsafe
+from quorumseal.governance.retirement import check_retirement, is_retirement
 from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_lookup import all_policies
+from quorumseal.rules.policy_lookup import all_policies, is_planned_log
 from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_valid_successor
 
@@ -66,9 +67,10 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     """
     state, policy = context.state, proposal.policy
     check_valid_successor(proposal, state, context.history)
-    is_new_log = policy.log.origin != state.policy.log.origin
-    if is_new_log and proposal.inherited != context.outcomes:
-        raise unsafe("new_log_differs")
+    if is_retirement(proposal, context):
+        check_retirement(proposal, context, at=at)
+        check_expiry(policy, at)
+        return
     base = DraftBase(
         root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
     )
@@ -115,13 +117,16 @@ def check_sponsored(proposal: Proposal, context: PolicyContext, *, at: datetime)
     """
     sponsors = sponsors_of(proposal, context.state)
     if not sponsors and not changes_only_log(proposal, context, at=at):
+        if is_retirement(proposal, context):
+            raise unsafe("new_log_differs")
         raise unsafe("not_sponsored")
 
 
 def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime) -> bool:
-    """Return whether a proposal changes only the log's key or origin.
+    """Return whether a proposal changes only the log's key, and possibly its origin.
 
-    The proposal may also renew a policy that is about to expire.
+    The proposal may also renew a policy that is about to expire. It may not retire anything, because a
+    coordinator could otherwise invalidate releases with the help of administrators who sign with ``--yes``.
     """
     policy, state = proposal.policy, context.state
     allowed = draft_log_change(
@@ -129,7 +134,9 @@ def changes_only_log(proposal: Proposal, context: PolicyContext, *, at: datetime
     ).policy
     is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
-    return same and (is_renewed or policy.expires == state.policy.expires)
+    is_timely = is_renewed or policy.expires == state.policy.expires
+    is_planned = is_planned_log(state.policy, policy)  # Only an administrator has a reason to propose this.
+    return same and is_timely and not (is_planned or is_retirement(proposal, context))
 
 
 def check_confirmed_keys(proposal: Proposal, fingerprints: Set[str]) -> None:
@@ -142,7 +149,7 @@ def check_confirmed_keys(proposal: Proposal, fingerprints: Set[str]) -> None:
 
 def check_since(proposal: Proposal, context: PolicyContext, since: datetime) -> None:
     """Reject a revocation that keeps releases valid which this signer cannot prove to predate the theft."""
-    revoked = proposal.policy.revoked_keys
+    revoked = () if is_retirement(proposal, context) else proposal.policy.revoked_keys
     latest = context.heads.index(context.head_before(since, {key.id for key in revoked}))
     for key in set(revoked) - set(context.state.policy.revoked_keys):
         if context.heads.index(key.good_until) > latest:

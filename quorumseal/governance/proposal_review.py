@@ -16,12 +16,14 @@ from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.report_types import PolicyChange, PolicyNotice, notice
+from quorumseal.governance.retirement import describe_retirement, is_retirement
+from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.proofs.signatures.dsse import Signature
-from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.policy_settings import unblocks_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
@@ -53,15 +55,18 @@ def review_change(
     ``since`` is the time at which the revoked keys were stolen, if it is known. Warnings that also apply to
     the current policy are omitted, so that the new warnings stand out.
     """
-    state, policy = context.state, proposal.policy
+    state, policy, retires = context.state, proposal.policy, is_retirement(proposal, context)
+    if retires:  # The restated cutoffs of the revoked keys cover the same releases, so they are no change.
+        policy = replace(policy, revoked_keys=state.policy.revoked_keys)
     root, committed_at = proposal.root or state.root, _invalidated_releases(policy, context, at)
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
     existing_warnings = find_warnings(state.root, state.policy, at=at)
     return ProposalReview(
         differences=compare_policies(state.root, state.policy, root, policy, context.owners),
-        consequences=(*_revocation_effects(policy, context), *_log_effects(proposal, state)),
+        consequences=(*_revocation_effects(policy, context), *_log_effects(proposal, context)),
         warnings=(
+            *(describe_retirement(proposal, context) if retires else ()),
             *([notice("releases_invalidated", releases=invalidated)] if invalidated else []),
             *([notice("releases_unproven", releases=unproven)] if unproven else []),
             *_warn_of_lost_bundles(policy, context, at),
@@ -138,8 +143,9 @@ def _newly_revoked(policy: Policy, context: PolicyContext) -> dict[int, list[str
     return owners
 
 
-def _latest_commits(context: PolicyContext, count: int) -> list[CeremonyState]:
-    return find_ceremonies(context.history, index_keys.COMMITS, newest=count)
+def _commits_of(outcomes: Sequence[Outcome], context: PolicyContext) -> list[StoredEntry]:
+    """Return the outcomes' commit entries, except for those that were lost with an earlier log."""
+    return [context.commits[outcome.commit] for outcome in outcomes if outcome.commit in context.commits]
 
 
 def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
@@ -147,19 +153,20 @@ def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[Poli
     for count, owners in sorted(_newly_revoked(policy, context).items()):
         if count == 0:
             yield notice("revoked_entirely", owners={*owners})
-        else:
-            last = _latest_commits(context, len(context.outcomes) - count + 1)[0]
-            yield notice("revoked_after", owners={*owners}, request=last.request, at=last.chain[-1].entry.at)
+        for last in _commits_of(context.outcomes[:count], context)[-1:]:
+            request = load_ceremony(context.history, last.entry.ceremony or "").request
+            yield notice("revoked_after", owners={*owners}, request=request, at=last.entry.at)
 
 
 def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
     """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
     state, total = context.state, len(context.outcomes)
     unaffected = min(_newly_revoked(policy, context), default=total)
+    affected = _commits_of(context.outcomes[unaffected:], context)
     new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
     return {
         f"{ceremony.request.product}@{ceremony.request.version}": ceremony.chain[-1].entry.at
-        for ceremony in (_latest_commits(context, total - unaffected) if unaffected < total else ())
+        for ceremony in (load_ceremony(context.history, stored.entry.ceremony or "") for stored in affected)
         if ceremony.request.action.releases
         and validity_of(ceremony, new_state, context.history, at=at).condition is Validity.REVOKED_KEY
         and validity_of(ceremony, state, context.history, at=at).condition is not Validity.REVOKED_KEY
@@ -179,9 +186,9 @@ def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) 
 def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
     before, after = keyring_of(context.state.policy), keyring_of(policy)
-    first_listed, heads = context.first_listed, context.heads
+    first_listed = context.first_listed
     for count, victims in sorted(_newly_revoked(policy, context).items()):
-        last_good = [logged.position for logged in context.history.find(index_keys.head(heads[count]))[:1]]
+        last_good = [logged.position for logged in _commits_of(context.outcomes[:count], context)[-1:]]
         for name in sorted(after.signing.keys() & victims):
             joined = min(first_listed[key] for key, (owner, _) in context.owners.items() if owner == name)
             for key in after.keys_of(name):
@@ -189,9 +196,12 @@ def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> I
                     yield notice("key_added_since_theft", name=name, key=key)
 
 
-def _log_effects(proposal: Proposal, state: LogState) -> Iterator[PolicyNotice]:
-    if proposal.policy.log.origin != state.policy.log.origin:
-        yield notice("new_log", inherited=len(proposal.inherited))
+def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
+    state, inherited = context.state, len(proposal.inherited)
+    if is_retirement(proposal, context):
+        yield notice("new_log_retires", inherited=inherited, retired=len(context.outcomes) - inherited)
+    elif proposal.policy.log.origin != state.policy.log.origin:
+        yield notice("new_log", inherited=inherited)
     if requests := [ceremony.request for ceremony in state.open_ceremonies.values()]:
         releases = [f"{request.product}@{request.version}" for request in requests]
         yield notice("requests_interrupted", releases=releases)
@@ -215,5 +225,5 @@ def _unknowns(policy: Policy, current: Policy) -> Iterator[PolicyNotice]:
         yield notice("confirm_new_keys", names=names)
     if unblocks_of(policy):
         yield notice("confirm_unblocked_keys")
-    if (before.origin, before.log_key) != (after.origin, after.log_key):
+    if before.log_key != after.log_key:
         yield notice("confirm_log_change")

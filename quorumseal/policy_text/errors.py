@@ -108,6 +108,15 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "new_log_differs": ("The new log would not inherit exactly the releases and revocations that this "
         "computer knows of", "Ask the operator to restore the log from the newest copy. To export yours:",
         "fetch --log log.transfer"),
+    "retirement_changes_more": ("The proposal retires releases, but also changes the policy or the releases "
+        "for which a revoked key counts", _DO_NOT_SIGN),
+    "keep_unknown": ("Cannot keep {name:quoted}, because the log has no such product or release",
+        "Specify PRODUCT or PRODUCT@VERSION. To list the releases, run:", "list"),
+    "nothing_to_retire": ("No release that can be retired was approved before {before:expiry}",
+        "Choose a later date. To start a new log without retiring anything, run:", "policy edit --new-log"),
+    "renew_first": ("Some of these releases were approved under the current policy, so they cannot be "
+        "retired yet", "Renew the policy, and repeat this command when the renewal is active. To renew it, "
+        "run:", "policy edit --renew"),
     "revocation_too_late": ("This computer cannot confirm that every release that the proposal keeps valid "
         "existed before {since:time}", "If this computer was offline at that time, check the last valid "
         "release with the proposer, and sign the proposal by name without --since. Otherwise, propose your "

@@ -215,6 +215,7 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "or": lambda names: all_of(names, "or"),
     "products": lambda products: names_text(sorted(products), "or", limit=3),
     "releases": lambda releases: names_text(releases, limit=20),
+    "release_count": lambda count: count_text(count, "release"),
     "order": lambda roles: ", then ".join(roles) or "no fixed order",
     "people": lambda count: count_text(count, "person", "people"),
     "action": lambda action: _ACTION_NOUNS.get(action, str(action)),

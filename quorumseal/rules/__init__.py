@@ -52,7 +52,7 @@ outside the log, and the fully signed policy becomes one entry. A policy entry e
 ``approval_renewal`` defines how the interrupted requests and their approvals can be carried over to the new
 policy.
 
-After data loss, an organization can start a new log that inherits the outcomes of the old log. A store keeps
-all of these logs in one sequence. An entry's *position* counts from the start of the first log, whereas its
-*index* counts from the start of its own log.
+After data loss, or when its status file fills up (``size_limits``), an organization can start a new log that
+inherits the outcomes of the old log. A store keeps all of these logs in one sequence. An entry's *position*
+counts from the start of the first log, whereas its *index* counts from the start of its own log.
 """

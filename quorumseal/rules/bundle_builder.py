@@ -11,13 +11,14 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from quorumseal.errors import require
-from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
 from quorumseal.kernel.log_proofs import InclusionProof
 from quorumseal.kernel.policy import Action, LogConfig
 from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.kernel.status_file import MAX_RECENT_CEREMONIES, RecentCeremony, Status
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
@@ -25,9 +26,10 @@ from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_state import LogState, find_witnessed_status, outcomes_of
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policy_lookup import find_first_position, load_policy
+from quorumseal.rules.size_limits import payload_bytes
 
 MAX_RECENT_BYTES: Final = 2 << 20
-"""The size limit for unwitnessed ceremonies in a status. An oversized status file could revoke nothing."""
+"""The size limit for unwitnessed ceremonies in a status file. They get less if the file is nearly full."""
 
 Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """Returns a Merkle inclusion proof, given the position of a log's first entry, an index, and a tree size."""
@@ -121,33 +123,37 @@ def make_status(
     proving = state.cosignatures.proving
     notes = (_entry_at(history, index_keys.COSIGNATURES, cosigned.note) for cosigned in proving)
     adopted = load_policy(history, logged.entry.policy)
+    room = min(MAX_RECENT_BYTES, MAX_DOCUMENT_BYTES - adopted.file_bytes - state.outcome_bytes)
     status = Status(
         signed_at=truncate_to_milliseconds(max(at, state.witness_state.at)),
         outcomes=outcomes_of(state, history, before=logged.position),
         entry=logged.entry,
         proofs=_build_proofs(logged, notes, adopted.policy.log, history, prove),
-        recent=tuple(islice(_recent_ceremonies(logged, state, history, at), MAX_RECENT_CEREMONIES)),
+        recent=tuple(islice(_fit(recent_ceremonies(state, history, at=at), room), MAX_RECENT_CEREMONIES)),
     )
     return adopted.signed, status
 
 
-def _recent_ceremonies(
-    status: StoredEntry, state: LogState, history: LogHistory, at: datetime
-) -> Iterator[RecentCeremony]:
-    """Yield the revocations and active holds committed after a status entry (specification rule S3).
+def recent_ceremonies(state: LogState, history: LogHistory, *, at: datetime) -> Iterator[RecentCeremony]:
+    """Yield the revocations and active holds after the witnessed status entry (specification rule S3).
 
     Only ceremonies under the same policy as the status entry are included, because a verifier checks them
     against that policy.
     """
-    remaining_bytes = MAX_RECENT_BYTES
+    status = find_witnessed_status(state, history)
     for stored in history.find(index_keys.revocations(), before=state.size):
-        if stored.position > status.position and stored.entry.policy == status.entry.policy:
+        if status and stored.position > status.position and stored.entry.policy == status.entry.policy:
             ceremony_state = load_ceremony(history, stored.entry.ceremony or "")
-            size = sum(len(logged.entry.data) for logged in ceremony_state.chain)
             until = ceremony_state.ceremony.until
-            if size <= remaining_bytes and (until is None or at < until):
-                remaining_bytes -= size
+            if until is None or at < until:
                 yield RecentCeremony(entries=tuple(logged.entry for logged in ceremony_state.chain))
+
+
+def _fit(ceremonies: Iterable[RecentCeremony], remaining_bytes: int) -> Iterator[RecentCeremony]:
+    for ceremony in ceremonies:
+        if (size := payload_bytes(canonical_json(ceremony.to_json()))) <= remaining_bytes:
+            remaining_bytes -= size
+            yield ceremony
 
 
 def _build_proofs(

@@ -50,6 +50,8 @@ class EndReason(StrEnum):
     SUPERSEDED = "superseded"
     VOID = "void"
     """A required key was blocked, the policy changed, or the quota of break-glass releases was used up."""
+    NO_ROOM = "no_room"
+    """The status file no longer has room for the request's outcome."""
 
 
 class LoggedDeclaration(Frozen):

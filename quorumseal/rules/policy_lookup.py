@@ -16,6 +16,7 @@ from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.size_limits import policy_bytes
 
 MAX_CACHED_POLICIES: Final = 32
 
@@ -38,6 +39,11 @@ class LoggedPolicy(Frozen):
     @property
     def root(self) -> Root:
         return read_root(self.signed.roots[-1].payload)
+
+    @property
+    def file_bytes(self) -> int:
+        """How much of a bundle or status file is used by this policy, its roots, and the proofs, at most."""
+        return policy_bytes(self.signed.roots, self.root, self.signed.policy.payload, self.policy)
 
 
 @lru_cache(maxsize=MAX_CACHED_POLICIES)
@@ -77,3 +83,8 @@ def all_logs(history: LogHistory) -> list[LoggedPolicy]:
 def find_first_position(history: LogHistory, origin: str) -> int | None:
     """Return the position of the first entry of the log with this origin, or None if there is no such log."""
     return next((stored.position for stored in history.find(index_keys.origin(origin))), None)
+
+
+def is_planned_log(old: Policy, new: Policy) -> bool:
+    """Return whether a policy starts a new log with the same log key, which recovery never does."""
+    return old.log.origin != new.log.origin and old.log.key == new.log.key

@@ -44,10 +44,11 @@ _END_REASON_TEXTS: Final = {
     EndReason.EXPIRED: "expired",
     EndReason.SUPERSEDED: "was superseded by another request",
     EndReason.VOID: "was invalidated because a key was blocked or a quota was used up",
+    EndReason.NO_ROOM: "was not approved because the status file is full",
 }
 _INVALID_TEXTS: Final[Mapping[Validity | None, str]] = {
     Validity.REVOKED_KEY: "is no longer valid because its approval depends on a revoked key",
-    Validity.UNLISTED: "is no longer valid because it was not carried over to the new log",
+    Validity.UNLISTED: "is no longer valid because it was retired when a new log started",
     Validity.UNWITNESSED: "was approved, but is not valid because the log was not witnessed in time",
 }
 _ONCE_WITNESSED: Final = "as soon as a witness cosigns the log"

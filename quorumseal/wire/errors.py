@@ -57,6 +57,7 @@ _CODES: Final = frozenset(
         "policy.unreadable",
         "release.unknown",
         "status.missing",
+        "status.too_large",
     }
 )
 """Other codes that a coordinator may return. Only the client may report a revocation or a split view."""

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.rules import index_keys
 from quorumseal.rules.approval_renewal import find_backlog
 from quorumseal.rules.key_blocks import keys_of
@@ -64,6 +65,17 @@ def draw_policy_events(
         if proposal.policy.history == state.policy.lineage:
             yield _invite_administrators(proposal, state, at)
     yield from _draw_expiry(state, at)
+    if warning := find_size_warning(state):
+        yield Notification(
+            kind="status-size",
+            about=f"{state.policy.digest} {warning.code}",
+            round=f"{at:%Y-%m}",
+            at=at,
+            to=state.root.persons,
+            subject=f"The status file of {state.root.organisation} needs more room",
+            paragraphs=(f"{warning.reason}. To make room, retire old releases.",),
+            command=warning.command,
+        )
 
 
 def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
@@ -86,7 +98,9 @@ def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notificatio
     for before in earlier:
         old = LoggedPolicy.of(before.position, before.entry).policy
         text = f"The administrators signed a new policy, which expires on {day_text(state.policy.expires)}."
-        if old.revoked_keys != state.policy.revoked_keys:
+        if old.log.origin != state.policy.log.origin:
+            text += "\nThe policy starts a new log. Releases that it retires are no longer valid."
+        elif old.revoked_keys != state.policy.revoked_keys:
             text += "\nThe policy revokes keys. Releases that depend on those keys may no longer be valid."
         if unblocks_of(state.policy):
             text += "\nThe policy unblocks keys, so whoever has those keys can sign again."

@@ -37,7 +37,6 @@ PUBLISHED: Final = "published"
 MIN_PUBLISHED_TIME: Final = timedelta(seconds=10)
 """Delays a "published" notification, because an agent may cosign the log just before it revokes a release."""
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
-_LOST_WITH_KEY_OR_LOG: Final = (Validity.REVOKED_KEY, Validity.UNLISTED)
 
 
 class ReleaseEvents:
@@ -67,7 +66,9 @@ class ReleaseEvents:
         The result can include notifications that were already sent or are not yet due.
         """
         record, verdict = self._record, self._record.verdict
-        if record.is_stopped:
+        if verdict.condition is Validity.UNLISTED:
+            pass  # A new log can retire thousands of releases, and everyone is told about the new log.
+        elif record.is_stopped:
             yield self._stopped_notice()
         elif verdict.state is ReleaseState.APPROVED:
             yield self._witness_notice()
@@ -108,7 +109,7 @@ class ReleaseEvents:
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
-        if verdict.condition in _LOST_WITH_KEY_OR_LOG:
+        if verdict.condition is Validity.REVOKED_KEY:
             return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
@@ -122,7 +123,7 @@ class ReleaseEvents:
     def _find_stop_time(self) -> datetime:
         """Return when the release became invalid, which a policy or a related revocation can cause."""
         times = [self._ceremony.chain[-1].entry.at]
-        if self._record.verdict.condition in _LOST_WITH_KEY_OR_LOG:
+        if self._record.verdict.condition is Validity.REVOKED_KEY:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
             validity = validity_of(self._ceremony, self._state, self._history, at=self._record.as_of)

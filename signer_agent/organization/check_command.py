@@ -21,7 +21,7 @@ from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
 from signer_agent.organization.edit_command import draft_checked, read_policy_file
 from signer_agent.organization.proposals import read_policy_context
-from signer_agent.organization.screens import draw_marked, draw_review, open_screen
+from signer_agent.organization.screens import draw_marked, draw_review, draw_size_warning, open_screen
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -63,6 +63,7 @@ def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: boo
     screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organisation}.")
     draw_review(screen, review)
+    draw_size_warning(screen, context.state, agent.home.option)
     screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
 

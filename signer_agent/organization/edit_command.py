@@ -6,6 +6,7 @@ import shlex
 import subprocess
 from argparse import ArgumentParser, ArgumentTypeError
 from contextlib import suppress
+from datetime import datetime
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
@@ -17,6 +18,7 @@ from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_policy_config
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_checks import check_change
+from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
@@ -46,6 +48,9 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
     unblock: list[str]
     renew: bool
     renew_root: bool
+    new_log: bool
+    retire_before: datetime | None
+    keep: list[str]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -88,6 +93,20 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="store_true",
         help="supersede a root of trust that was signed but never adopted",
     )
+    add("--new-log", action="store_true", help="start a new log that keeps all releases")
+    add(
+        "--retire-before",
+        type=proposals.read_time,
+        metavar="DATE",
+        help="start a new log without the releases approved before DATE, to shrink the status file",
+    )
+    add(
+        "--keep",
+        action="append",
+        default=[],
+        metavar="PRODUCT[@VERSION]",
+        help="with --retire-before, do not retire this product or release",
+    )
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -105,11 +124,22 @@ def run(options: Options) -> int:
         renew_root=options.renew_root,
         is_unattended=options.yes,
     )
+    has_no_edits = options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
+    is_new_log = options.new_log or options.retire_before is not None
+    if options.keep and options.retire_before is None:
+        raise UserFacingError(
+            "usage.arguments", "--keep requires --retire-before", "Add --retire-before DATE."
+        )
+    if is_new_log and not has_no_edits:
+        reason = "A new log cannot be combined with other changes to the policy"
+        raise UserFacingError("usage.arguments", reason, "Propose the other changes separately.")
     with open_agent(options) as agent:
         state = agent.sync_if_possible()
         proposals.check_may_propose(agent)
+        if is_new_log:
+            _propose_new_log(agent, options)
+            return ExitCode.DONE
         config = policy_config_of(state.root, state.policy)
-        has_no_edits = options.file is None and edit_options == PolicyEditOptions(is_unattended=options.yes)
         edited = _edit(agent, config) if has_no_edits else None
         file = edited or options.file
         try:
@@ -168,6 +198,15 @@ def _propose(
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
     proposals.show_and_sign(agent, proposal, context, since=options.since, yes=yes, as_json=as_json)
+
+
+def _propose_new_log(agent: Agent, options: Options) -> None:
+    context, before, at = proposals.read_policy_context(agent), options.retire_before, now()
+    retired = select_retired(context, before, set(options.keep)) if before else set()
+    origin = f"{context.state.root.organisation}/log/{at:%Y%m%d-%H%M%S}"
+    proposal = draft_new_log(context, retired, origin=origin, at=at)
+    check_change(proposal, context, at=at)
+    proposals.show_and_sign(agent, proposal, context, since=None, yes=options.yes, as_json=options.json)
 
 
 def _edit(agent: Agent, config: PolicyConfig) -> str:

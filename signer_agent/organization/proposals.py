@@ -23,6 +23,7 @@ from quorumseal.governance.proposal_review import (
     review_change,
     sponsors_of,
 )
+from quorumseal.governance.retirement import is_retirement
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
@@ -58,7 +59,7 @@ def add_key_change_options(parser: ArgumentParser) -> None:
     """Add the options for revoking and adding keys that ``policy edit`` and ``policy sign`` share."""
     parser.add_argument(
         "--since",
-        type=_read_since,
+        type=read_time,
         metavar="TIME",
         help="when the revoked keys were stolen (default: a week before they were blocked)",
     )
@@ -127,7 +128,9 @@ def show_and_sign(
     """
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
-    is_assumed = bool(revoked) and since is None and not sponsors_of(proposal, state)
+    is_assumed = bool(revoked) and not (
+        since or sponsors_of(proposal, state) or is_retirement(proposal, context)
+    )
     theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since
     review = review_change(proposal, context, since=theft, at=now())
     question = f"Sign this change to {state.root.organisation}'s policy?"
@@ -289,7 +292,8 @@ def _since_option(since: datetime | None) -> str:
     return "" if since is None else f" --since {since.replace(tzinfo=None).isoformat().removesuffix(':00')}"
 
 
-def _read_since(text: str) -> datetime:
+def read_time(text: str) -> datetime:
+    """Parse a date or time on the command line, which is in UTC unless it has a time zone."""
     with suppress(ValueError, OverflowError):
         since = datetime.fromisoformat(text)
         return since.astimezone(UTC) if since.tzinfo else since.replace(tzinfo=UTC)

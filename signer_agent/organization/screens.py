@@ -10,9 +10,11 @@ from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.policy_text.changes import change_text
+from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.policy_text.summary import describe_policy, lost_key_text
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 
@@ -29,6 +31,13 @@ def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> 
     """Draw the summary of a policy, followed by the warnings about it."""
     screen.facts([*describe_policy(root, policy), ("Lost keys", lost_key_text(root))])
     draw_marked(screen, Severity.WARNING, notice_texts(find_warnings(root, policy, at=at)))
+
+
+def draw_size_warning(screen: Screen, state: LogState, option: str) -> None:
+    """Warn if the status file is filling up. ``option``, such as `` --home DIR``, is added to the command."""
+    if warning := find_size_warning(state):
+        screen.say(Severity.WARNING, f"{warning.reason}.")
+        screen.command(warning.next_step, warning.command + option)
 
 
 def draw_marked(screen: Screen, severity: Severity, sentences: Iterable[str]) -> None:

@@ -16,6 +16,7 @@ from quorumseal.governance.proposal_review import missing_signatures
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.policy_text.formatting import all_of, awaited_text, expiry_text, format_log_verification_code
+from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.policy_text.summary import list_keys
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
@@ -28,7 +29,7 @@ from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import trust_text
 from signer_agent.organization.proposals import name_of, open_enrollments
-from signer_agent.organization.screens import draw_code, draw_policy, open_screen
+from signer_agent.organization.screens import draw_code, draw_policy, draw_size_warning, open_screen
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -106,6 +107,7 @@ def _draw(agent: Agent, state: LogState) -> None:
     draw_policy(screen, state.root, policy, at=at)
     heading = "Verification code of the policy and the log, for new signers to compare:"
     draw_code(screen, heading, format_log_verification_code(state))
+    draw_size_warning(screen, state, agent.home.option)
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
     for name in sorted({enrolled.name for enrolled in open_enrollments(pending, state) if enrolled.key}):
@@ -123,7 +125,7 @@ def _draw(agent: Agent, state: LogState) -> None:
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
-    proposed = open_proposals(agent.pending_if_possible(), agent)
+    proposed, size = open_proposals(agent.pending_if_possible(), agent), find_size_warning(state)
     return {
         "done": True,
         "code": format_log_verification_code(state),
@@ -135,6 +137,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
         "blocked": _blocked_names(state),
         "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),
+        "status_file": {"bytes": state.status_bytes, "warning": size and size.code},
         "proposals": [
             {"proposal": name_of(proposal), "awaited": awaited_signers(proposal, state)}
             for proposal in proposed

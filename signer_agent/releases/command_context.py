@@ -45,6 +45,7 @@ _ENDED_CODES: Final = {
     EndReason.EXPIRED: "ceremony.expired",
     EndReason.SUPERSEDED: "ceremony.superseded",
     EndReason.VOID: "ceremony.void",
+    EndReason.NO_ROOM: "ceremony.no_room",
 }
 
 

@@ -20,8 +20,8 @@ from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import timeout_error, unverifiable_response_error
 
-MAX_BUFFERED_BYTES: Final = 1 << 30
-"""The maximum size of one download, which is enough for about 100,000 releases."""
+MAX_BUFFERED_BYTES: Final = 4 << 30
+"""The maximum size of one download, which is enough for about 130,000 releases with hybrid signatures."""
 MAX_BUFFERED_ENTRIES: Final = 2_000_000
 MAX_LOGS: Final = 100
 MIN_BYTES_PER_SECOND: Final = 100_000

@@ -200,11 +200,14 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
     ]
 
 
-def test_a_new_log_is_told_with_what_it_dropped() -> None:
+@pytest.mark.parametrize(("log_key", "mark"), [("log", "warning"), ("log/2", "alarm")])
+def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key: str, mark: str) -> None:
     (org := AuditHarness()).release()
     org.change()
-    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
-    assert [(row["mark"], row["dropped"]) for row in ask(org, "logs")] == [("alarm", ["widget@1.0"])]
+    log = witnessed_log(origin="acme/2", by=log_key)
+    org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
+    org.log_key = log_key
+    assert [(row["mark"], row["dropped"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
 
 
 def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:

@@ -94,7 +94,7 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
     ]
     said = review(
         org,
-        draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now),
+        draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log/2"), at=org.now),
     )
     assert notice_texts(said.consequences) == [
         (

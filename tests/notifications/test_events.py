@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
@@ -13,7 +14,7 @@ from quorumseal.rules.calendar import BusinessCalendar
 from quorumseal.rules.statement_notes import Extension, Reminder, Report
 from quorumseal_addons.notifications.notification import reminder_times
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
-from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS
+from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, witnessed_log
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.notifications.harness import EVERYBODY, NotificationHarness
@@ -306,3 +307,22 @@ def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_i
     assert [subject for subject in told if "rita" in told[subject]] == [
         "Rerun the CI jobs of 1 request after a policy change"
     ]
+
+
+def test_the_administrators_are_told_each_time_the_status_file_passes_a_limit() -> None:
+    org = NotificationHarness(at=MONDAY)
+    for mib, effect in ((3, "room for only"), (6, "refuses releases"), (7, "may refuse revocations")):
+        org.state = replace(org.state, outcome_bytes=mib << 20)
+        assert org.told(HOUR) == {"The status file of acme needs more room": "alice bob carol"}
+        assert effect in org.message("bob").notification.paragraphs[0]
+        assert org.told(HOUR) == {}
+
+
+def test_retired_releases_cause_one_message_and_not_one_each() -> None:
+    org = NotificationHarness()
+    org.release()
+    org.change()
+    org.told()
+    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+    assert [*org.told()] == ["acme has a new policy"]
+    assert "starts a new log" in org.message("bob").notification.paragraphs[0]

@@ -170,7 +170,7 @@ def test_a_status_has_revocations_and_running_holds_before_any_witness(
     ]
     assert recent() == 2
     with monkeypatch.context() as patch:
-        patch.setattr(bundle_builder, "MAX_RECENT_BYTES", 5000)
+        patch.setattr(bundle_builder, "MAX_RECENT_BYTES", 7000)
         assert recent() == 1
     org.wait(3 * DAY)
     assert recent() == 1

@@ -23,7 +23,7 @@ from quorumseal.rules.admission import check_admissible
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, end_reason_of
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.state_machine import MAX_STATUS_AGE, may_supersede
+from quorumseal.rules.state_machine import MAX_STATUS_AGE, affected_by_commit
 from quorumseal.rules.statement_checks import read_statement
 from quorumseal.rules.statement_notes import Unreadable, find_superseded, request_notes, statement_notes
 from quorumseal.rules.termination import commits_at, find_end_reason, scheduled_end
@@ -226,9 +226,8 @@ def _affected_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Ce
     if after.blocked != before.blocked:
         return after.open_ceremonies.values()
     if entry.type is EntryType.COMMIT:
-        request = before.open_ceremonies[name].request
-        still_open = after.open_ceremonies.values()
-        return [ceremony for ceremony in still_open if may_supersede(request, ceremony.request)]
+        affected = affected_by_commit(before.open_ceremonies[name].request, after)
+        return [after.open_ceremonies[digest] for digest in affected]
     if entry.type is EntryType.STATEMENT and entry.previous is None:
         replaced = after.open_ceremonies.get(find_superseded(after.open_ceremonies[name].request) or "")
         return [replaced] if replaced else []

@@ -18,6 +18,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.log_store import StoredEntry
+from quorumseal.rules.policy_lookup import is_planned_log
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.statement_checks import read_statement
 from quorumseal.terminal.formatting import count_text, names_text
@@ -79,8 +80,13 @@ def _find_incidents(audit: AuditContext) -> dict[str, KeyIncident]:
             incidents[key] = replace(
                 incident, blockers=incident.blockers | {block.signer}, reason=incident.reason or block.reason
             )
+    previous = None
     for adopted in audit.policies():
+        old, previous = previous, adopted.policy
         for revoked in adopted.policy.revoked_keys:
+            is_known = revoked.id in incidents and incidents[revoked.id].good_until
+            if old and is_known and (revoked in old.revoked_keys or is_planned_log(old, adopted.policy)):
+                continue  # A new log restates a cutoff as a hash that no commit entry is indexed under.
             owner = audit.owners[revoked.id][0] if revoked.id in audit.owners else "an unknown signer"
             incident = incidents.get(revoked.id, KeyIncident(owner=owner))
             revoked_at = incident.revoked_at or adopted.entry.at

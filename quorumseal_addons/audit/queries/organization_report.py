@@ -13,7 +13,7 @@ from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.policy_text.changes import change_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
-from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs
+from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs, is_planned_log
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -123,8 +123,8 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -
 def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each new log that replaced an earlier log.
 
-    Starting a new log is the way to recover from data loss, but a new log could also be used to erase
-    history.
+    A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
+    erase history. Recovery always changes the log's key, and never has a reason to omit anything.
     """
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):
@@ -141,14 +141,17 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
                 if is_dropped and (request := find_request(logged.entry.ceremony, audit.store)):
                     dropped.append(request_text(request))
         unseen = len(new_commits - known - old_commits)
-        details = [f"The new log omits {names_text(dropped)}"] if dropped else []
+        previous = audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0]
+        is_planned = is_planned_log(LoggedPolicy.of(previous.position, previous.entry).policy, new.policy)
+        verb = "retires" if is_planned else "omits"
+        details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
         if unseen:
             details.append(
                 f"The new log inherits {count_text(unseen, 'commit')} that this copy does not have"
             )
         yield AuditRow(
             at=new.entry.at,
-            mark=Severity.CRITICAL if details else Severity.WARNING,
+            mark=Severity.CRITICAL if unseen or (dropped and not is_planned) else Severity.WARNING,
             says=f"{names_text(signers_of(new))} started a new log; the old log may have continued",
             details=tuple(details),
             cells={

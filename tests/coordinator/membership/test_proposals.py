@@ -17,6 +17,8 @@ from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.wire.transport import Transport
 from tests.harness.documents import DAY, signer
@@ -210,3 +212,13 @@ def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_sta
         put(transaction, digest, StoredProposal(proposal=proposal, at=now(), accounts=("alice",)))
         maintain_proposals(transaction, MemberDirectory(load_membership(transaction), served.state), at=at)
         assert (digest in load_membership(transaction).proposals) is not is_stale
+
+
+def test_a_caller_has_only_one_proposal_that_inherits_outcomes(served: GrpcOrg) -> None:
+    inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(2))
+    ordinary, alice = served.propose("alice", expires=now() + 9 * DAY), served.link("alice")
+    alice.put_proposal(ordinary)
+    for origin in ("acme/2", "acme/3"):
+        proposal = served.propose("alice", log=witnessed_log(origin=origin), seen=heads_of(inherited)[-1])
+        alice.put_proposal(replace(proposal, inherited=inherited))
+        assert set(kept(alice)) == {ordinary.policy.digest, proposal.policy.digest}

@@ -144,3 +144,32 @@ def test_a_clock_that_nobody_has_confirmed_dates_the_status_only_over_a_holiday(
     db_org.restart(agreed=False)
     status = open_status(BundleWriter(db_org.writer, []).get_published(None).status, db_org.trust)
     assert status.signed_at == db_org.now + believed * ahead
+
+
+@on_sqlite
+def test_a_status_file_that_verifiers_could_not_read_never_replaces_a_readable_one(
+    db_org: DatabaseOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        db_org.release()
+        readable = bundle_writer.get_published(None).status
+        monkeypatch.setattr("coordinator.publication.documents.MAX_DOCUMENT_BYTES", len(readable))
+        db_org.release("2.0")
+        assert [error.code for error in eventually(bundle_writer.obstacles)] == ["status.too_large"]
+        assert (tmp_path / "web" / "status.json").read_bytes() == readable
+        with refuses("status.too_large"):
+            bundle_writer.get_published(None)
+
+
+@on_sqlite
+def test_a_revocation_that_does_not_fit_in_the_status_file_is_a_fault_until_it_is_witnessed(
+    db_org: DatabaseOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.rules.bundle_builder.MAX_RECENT_BYTES", 0)
+    with publishing(db_org, tmp_path / "web") as bundle_writer:
+        db_org.release()
+        db_org.release(action="revoke", witness="")
+        assert [error.code for error in eventually(bundle_writer.obstacles)] == ["status.incomplete"]
+        db_org.cosign_checkpoint()
+        eventually(lambda: not bundle_writer.obstacles())
+        assert open_status((tmp_path / "web" / "status.json").read_bytes(), db_org.trust).revocations
