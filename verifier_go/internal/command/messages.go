@@ -8,7 +8,7 @@ const (
 	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
 	replace       = "Ask {organisation} which version replaces this one."
 	correct       = "Correct the file, or check that --trust specifies the right file."
-	replacedRoot  = "! {organisation} has replaced the root of trust that your trust file pins. Until you update that file, it still trusts the old root's keys. Run `quorumseal trust update`, or ask {organisation} for a new trust file."
+	replacedRoot  = "! {organisation} has replaced the root of trust that your trust file pins. Until you update that file, it still trusts the old root's keys. Ask {organisation} for a new trust file, or update yours with the Python package's `quorumseal trust update`."
 )
 
 // messages maps each error code to a reason and a next step. If an error has a Cause, its key is the code,
@@ -69,6 +69,6 @@ var messages = map[string]struct{ reason, next string }{
 	"release.revoked":          {"{organisation} has revoked it", replace},
 	"release.held":             {"{organisation} has put it on hold", "Wait for {organisation} to decide, and verify again with the latest status.json."},
 	"release.lapsed":           {"its emergency (break-glass) approval is no longer valid", "Ask {organisation} for a fully approved bundle for this version, or use another version."},
-	"release.not_post_quantum": {"your trust file requires a post-quantum proof, and this proof is not post-quantum", "Ask {organisation} for a release and a status file that are signed with hybrid keys. To accept classical proofs instead, remove post_quantum_required from your trust file."},
+	"release.not_post_quantum": {"your trust file requires a post-quantum proof, and this proof is not post-quantum", "Ask {organisation} for a release and a status file that are signed with hybrid keys."},
 	"release.provisional":      {"its bundle contains only an emergency (break-glass) approval", "When {organisation} has fully approved this version, download the new bundle. To accept the emergency approval instead, add --allow-break-glass."},
 }

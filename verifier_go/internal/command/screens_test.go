@@ -16,23 +16,42 @@ func screenOf(t *testing.T, more ...string) string {
 
 func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 	for name, wanted := range map[string]string{
-		"A-consumer-allows-another-name":              "! download was approved as widget.tar.gz",
-		"A-folder-has-file-too-many":                  "is not part of the release)\n  Move that file",
-		"V6-bytes-were-revoked-under-another-version": ", which contains the same file as version ",
-		"V6-bytes-are-held-under-another-version":     ", which contains the same file as version ",
-		"S2-required-status-was-signed-too-long-ago":  "? Cannot determine whether widget.tar.gz may be used",
-		"S2-required-status-is-signed-too-far-ahead":  "dated 4 Jan 2027, 09:05 UTC, but the time is 4 Jan 2027, 09:00 UTC",
-		"V2-commit-is-too-far-ahead":                  "(the bundle is dated 4 Jan 2027",
-		"command-no-trust-file-is-named":              "Get trust.json from the publisher",
-		"documents-trust-file-has-unknown-field":      "an object without the unknown field ",
-		"documents-trust-file-lacks-field":            "but is missing)\n  Correct the file",
-		"json-trust-file-has-last-comma":              "see line 1)\n  Correct the file",
-		"json-trust-file-has-byte-order-mark":         "byte order mark)\n  Correct the file",
-		"json-bundle-has-space":                       "do not let any program reformat it",
+		"A-consumer-allows-another-name":                "! download was approved as widget.tar.gz",
+		"A-folder-has-file-too-many":                    "is not part of the release)\n  Move that file",
+		"V6-bytes-were-revoked-under-another-version":   ", which contains the same file as version ",
+		"V6-bytes-are-held-under-another-version":       ", which contains the same file as version ",
+		"S2-required-status-was-signed-too-long-ago":    "? Cannot determine whether widget.tar.gz may be used",
+		"S2-required-status-is-signed-too-far-ahead":    "dated 4 Jan 2027, 09:05 UTC, but the time is 4 Jan 2027, 09:00 UTC",
+		"V2-commit-is-too-far-ahead":                    "(the bundle is dated 4 Jan 2027",
+		"command-no-trust-file-is-named":                "Get trust.json from the publisher",
+		"documents-trust-file-has-unknown-field":        "an object without the unknown field ",
+		"documents-trust-file-lacks-field":              "but is missing)\n  Correct the file",
+		"json-trust-file-has-last-comma":                "see line 1)\n  Correct the file",
+		"json-trust-file-has-byte-order-mark":           "byte order mark)\n  Correct the file",
+		"U-unknown-key-vetoes":                          "Upgrade quorumseal-verify",
+		"command-status-beside-is-of-later-format":      "upgrade quorumseal-verify",
+		"S4-later-entry-decides-before-later-signature": "acme may have retired it",
+		"V8-it-is-required-and-witness-is-classical":    "(the witness threshold depends on a classical key)",
+		"json-bundle-has-space":                         "do not let any program reformat it",
 	} {
 		enter(t, name)
 		if screen := unwrapped(t, screenOf(t)); !strings.Contains(screen, wanted) {
 			t.Errorf("%s: wanted %q in\n%s", name, wanted, screen)
+		}
+	}
+}
+
+func TestPostQuantumProofsAndReplacedRootsAreMentionedOnlyWhenTheyApply(t *testing.T) {
+	for name, wanted := range map[string]struct{ postQuantum, replacedRoot bool }{
+		"V8-every-key-is-classical":              {false, false},
+		"V8-release-after-migration-has-old-pin": {false, true},
+		"V8-release-after-migration-has-new-pin": {true, false},
+	} {
+		enter(t, name)
+		screen := unwrapped(t, screenOf(t))
+		if strings.Contains(screen, "This proof is post-quantum") != wanted.postQuantum ||
+			strings.Contains(screen, "has replaced the root of trust") != wanted.replacedRoot {
+			t.Errorf("%s: wanted %+v in\n%s", name, wanted, screen)
 		}
 	}
 }
