@@ -55,7 +55,7 @@ FORGERIES: Final[dict[str, dict[str, bytes | None]]] = {
 }
 
 
-def forged(**changes: bytes | None) -> Envelope:
+def forged(**changes: Any) -> Envelope:
     return replace(ENVELOPE, signatures=(replace(ENVELOPE.signatures[0], **changes),))
 
 
