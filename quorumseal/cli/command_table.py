@@ -73,6 +73,7 @@ _CORE_COMMANDS: Final = {
     "policy edit": Command(f"{_ORGANIZATION}.edit_command", "Propose a policy change"),
     "policy sign": Command(f"{_ORGANIZATION}.sign_command", "Review and sign a proposed policy"),
     "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "Replace your signing key"),
+    "key offline": Command(f"{_ORGANIZATION}.offline_key_command", "Set up a key for policy changes only"),
     "key block": Command(f"{_ORGANIZATION}.block_command", "Block a lost or stolen key"),
 
     "try": Command(f"{_OPERATOR}.try_command", "Run a demo release on this computer"),
@@ -97,7 +98,7 @@ GROUPS: Final = {
     "trust": "Update a trust file",
     "agent": "Run your agent continuously",
     "policy": "View or change signers and approval rules",
-    "key": "Rotate or block a key",
+    "key": "Rotate, block, or set up a key",
     "coordinator": "Set up and run the server",
 } | {name: summary for add_on in ADD_ONS.values() for name, summary in add_on.groups.items()}
 """The summary of each command group. A group is the first word of commands that have two words."""

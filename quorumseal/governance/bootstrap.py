@@ -37,7 +37,8 @@ def suggest_policy_file(
     role_names = [role for roles in roles_of.values() for role in roles]
     for name in (organisation, *products, *roles_of, *role_names):
         check_name(name)
-    return write_policy_config(suggest_policy_config(organisation, products, roles_of, demo=demo))
+    config = suggest_policy_config(organisation, products, roles_of, demo=demo)
+    return write_policy_config(config, omits_root=len(config.root) < len(config.people))
 
 
 def read_initial_signers(policy_file: str, file_name: str = "policy.toml") -> tuple[str, tuple[str, ...]]:
@@ -60,7 +61,8 @@ def draft_first_policy(
     signing = {enrollment.name: (enrollment.key,) for enrollment in enrollments if enrollment.key}
     agents = {enrollment.name: enrollment.agent_key for enrollment in with_keys if enrollment.agent_key}
     keyring = Keyring(signing=signing, agents=agents, origin=origin, log_key=log_key)
-    return draft(_read_first_config(policy_file), keyring, DraftBase(), at=at)
+    hybrid = {name for name, (key,) in signing.items() if key.is_hybrid}
+    return draft(_read_first_config(policy_file, hybrid=hybrid), keyring, DraftBase(), at=at)
 
 
 def draft_log_change(
@@ -93,7 +95,9 @@ def preview_first_policy(config: PolicyConfig, *, at: datetime) -> tuple[Root, P
     return read_root(proposal.root_payload or b""), proposal.policy
 
 
-def _read_first_config(policy_file: str, file_name: str = "policy.toml") -> PolicyConfig:
-    config = read_policy_config(policy_file, file_name)
+def _read_first_config(
+    policy_file: str, name: str = "policy.toml", hybrid: Set[str] = frozenset()
+) -> PolicyConfig:
+    config = read_policy_config(policy_file, name, hybrid=hybrid)
     check_policy_config(config, is_first_policy=True)
     return config

@@ -16,38 +16,62 @@ from quorumseal.rules.policy_settings import PolicySettings
 DEFAULT_TEMPORARY_DURATION: Final = timedelta(days=3)
 """The default duration of a break-glass release or a hold."""
 MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
+MAX_DEFAULT_ADMINISTRATORS: Final = 7
+"""Every bundle and status file contains all roots of trust with their signatures, so roots must be small."""
 _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset()),)
 
 
 def suggest_policy_config(
     organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool
 ) -> PolicyConfig:
-    """Return a configuration with default rules, in which every person is a policy administrator."""
+    """Return a configuration with default rules for the given people."""
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
-    rules = _suggest_rules(frozenset(products), people)
+    rules, administrators = _suggest_rules(frozenset(products), people), suggest_administrators(people)
     return PolicyConfig(
         organisation=organisation,
         people=people,
         machines={},
-        root=frozenset(people),
-        root_threshold=suggest_root_threshold(people, rules),
+        root=administrators,
+        root_threshold=suggest_root_threshold({name: people[name] for name in administrators}, rules),
         witnesses=frozenset(list(people)[:MAX_WITNESSES]) if len(people) > MAX_WITNESSES else None,
         rules=rules,
         settings=PolicySettings(drill=demo),
     )
 
 
+def suggest_administrators(people: Mapping[str, Set[str]], hybrid: Set[str] = frozenset()) -> frozenset[str]:
+    """Choose at most seven policy administrators, spread as evenly as possible across the roles.
+
+    The people in ``hybrid`` have hybrid keys and are chosen first, so that policies are post-quantum. People
+    without a role are chosen last, and ties are broken by name.
+    """
+    chosen = set[str]()
+
+    def rank(name: str) -> tuple[bool, bool, int, str]:
+        colleagues = sum(bool(people[name] & people[other]) for other in chosen)
+        return name not in hybrid, not people[name], colleagues, name
+
+    for _ in range(min(len(people), MAX_DEFAULT_ADMINISTRATORS)):
+        chosen.add(min(people.keys() - chosen, key=rank))
+    return frozenset(chosen)
+
+
+def max_default_threshold(administrators: int) -> int:
+    """Return the highest threshold that leaves one administrator to spare, or two from seven on."""
+    return administrators - (1 if administrators < MAX_DEFAULT_ADMINISTRATORS else 2)
+
+
 def suggest_root_threshold(members: Mapping[str, Set[str]], rules: Sequence[Rule]) -> int:
     """Return the default number of administrators who must sign a policy change.
 
     The threshold matches the largest rule, so that changing a rule is no easier than satisfying it. In a
-    large team, it also exceeds the size of every role. It is then capped to allow for one unavailable
-    administrator, but is never less than two.
+    large team, it also exceeds the size of every role. It is then capped to allow for lost keys and
+    unavailable administrators, but is never less than two.
     """
     wanted = max((count_seats(rule.quorum) for rule in rules), default=0)
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
         wanted = max(wanted, 1 + max(map(len, members_by_role(members).values()), default=0))
-    return max(2, min(wanted, len(members) - 1, MAX_THRESHOLD))
+    return max(2, min(wanted, max_default_threshold(len(members)), MAX_THRESHOLD))
 
 
 def members_by_role(roles_of: Mapping[str, Set[str]]) -> dict[str, list[str]]:

@@ -98,6 +98,8 @@ class PolicyContext(Frozen):
     commits: Mapping[str, StoredEntry]
     """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
     owners: Owners
+    offline: frozenset[str]
+    """The IDs of the current and former keys that were last listed as offline keys."""
     first_listed: Mapping[str, int]
     """For each key, the position of the first policy that listed it."""
     last_listed: Mapping[str, int]
@@ -117,11 +119,11 @@ class PolicyContext(Frozen):
 
 
 def owners_in(history: LogHistory) -> Owners:
-    """Return every signing key, agent key, and release key that any policy has listed, with its owner."""
+    """Return every signing, offline, agent, and release key that was ever listed, with its owner."""
     owners: dict[str, tuple[str, Key]] = {}
     for logged in all_policies(history):
-        policy = logged.policy
-        owners |= {key.id: (signer.name, key) for signer in policy.signers for key in signer.keys}
+        policy, signers = logged.policy, (*logged.root.signers, *logged.policy.signers)
+        owners |= {key.id: (signer.name, key) for signer in signers for key in signer.keys}
         owners |= {key.key.id: (key.name, key.key) for key in agent_keys_of(policy)}
         owners |= {key.key.id: (RELEASE_KEY, key.key) for key in policy.release_keys}
     return owners
@@ -138,7 +140,9 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
     reported = {key_id for _, block in blocks if block.signer == block.owner for key_id in block.keys}
     first_listed: dict[str, int] = {}
     last_listed: dict[str, int] = {}
+    offline = frozenset[str]()
     for adopted in all_policies(history):
+        offline = (offline | {key.id for key in adopted.root.keys}) - {key.id for key in adopted.policy.keys}
         listed = dict.fromkeys(listed_keys(adopted.policy, adopted.root), adopted.position)
         first_listed, last_listed = listed | first_listed, last_listed | listed
     outcomes = outcomes_of(state, history)
@@ -149,6 +153,7 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
         heads=heads_of(outcomes),
         commits={stored.entry.digest: stored for stored in history.find(index_keys.COMMITS)},
         owners=owners_in(history),
+        offline=offline,
         first_listed=first_listed,
         last_listed=last_listed,
         blocked_at=blocked_at,

@@ -5,9 +5,10 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from quorumseal.frozen import Frozen, replace
+from quorumseal.frozen import Frozen, field, replace
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key
 from quorumseal.rules.policy_settings import PolicySettings, require_settings
 
 EVERYONE: Final = "everyone"
@@ -35,12 +36,14 @@ class PolicyConfig(Frozen, kw_only=True):
     root: frozenset[str]
     """The names of the policy administrators."""
     root_threshold: int
+    offline_keys: Mapping[str, tuple[Key, ...]] = field(default_factory=dict)
+    """The keys that the root of trust lists for an administrator instead of their everyday signing keys."""
     witnesses: frozenset[str] | None = None
     """The signers whose agents are witnesses, or None for every person who has an agent."""
     witness_threshold: int = 1
     rules: tuple[Rule, ...]
     release_keys: tuple[ReleaseKey, ...] = ()
-    """Release keys are the only keys in ``policy.toml``, because no signer enrolls them with ``join``."""
+    """Release keys and offline keys are in ``policy.toml``, because no one enrolls them with ``join``."""
     settings: PolicySettings = PolicySettings()
     """Only the settings that ``policy.toml`` contains, which excludes agent keys and key share holders."""
     expires: datetime | None = None
@@ -65,6 +68,7 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
         without_keys=frozenset(signer.name for signer in policy.signers if not signer.keys),
         root=frozenset(signer.name for signer in root.signers),
         root_threshold=count_seats(root.quorum),
+        offline_keys=offline_keys_of(root, policy),
         witnesses=None if witnesses == with_agents else witnesses,
         witness_threshold=policy.log.threshold,
         rules=policy.rules,
@@ -72,6 +76,17 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
         settings=replace(settings, agents=(), at_once=None, unblocks=None, holders=None),
         expires=policy.expires,
     )
+
+
+def offline_keys_of(root: Root, policy: Policy) -> dict[str, tuple[Key, ...]]:
+    """Return each administrator's offline keys, which are the keys that only the root of trust lists.
+
+    Such a key can sign roots and policies, and nothing else. Because it is rarely needed, it can be kept away
+    from the owner's laptop, so that stealing laptops is not enough to change the policy.
+    """
+    everyday = {key.id for key in policy.keys}
+    keys_of = {signer.name: [key for key in signer.keys if key.id not in everyday] for signer in root.signers}
+    return {name: tuple(keys) for name, keys in keys_of.items() if keys}
 
 
 def witness_owner(witness: str) -> str:

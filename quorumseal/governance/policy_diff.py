@@ -36,6 +36,12 @@ from quorumseal.rules.policy_settings import (
 _ListedKey: TypeAlias = tuple[str, str, Key]
 """The name of a key's owner, the key's purpose ("signing", "agent", or "witness"), and the key."""
 _NO_OWNERS: Final[Owners] = {}
+_SECOND_KEY_CHANGES: Final = {
+    (False, True): "second_key_added",
+    (True, False): "second_key_removed",
+    (True, True): "second_key_replaced",
+}
+"""The kind of change, by whether the key was hybrid before and whether it is hybrid afterward."""
 
 
 def compare_policies(
@@ -96,8 +102,14 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
     before, after = _listed_keys(old), _listed_keys(new)
     was, now = ({key.id: key.good_until for key in policy.revoked_keys} for policy in (old, new))
+    # A key whose second key changes keeps its ID, so it is reported as one change instead of two.
+    earlier, later = ({_classical(listed): listed[2] for listed in keys} for keys in (before, after))
     for name, purpose, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
-        if (name, purpose, key) not in after:
+        if (same := _classical((name, purpose, key))) in earlier and same in later:
+            if key == later[same]:
+                kind = _SECOND_KEY_CHANGES[earlier[same].is_hybrid, key.is_hybrid]
+                yield change(kind, name, purpose=purpose, key=key, weakens=True)
+        elif (name, purpose, key) not in after:
             yield change("key_revoked" if key.id in now else "key_removed", name, purpose=purpose, key=key)
         elif purpose == "signing" and key.is_passkey and load_key(key):
             yield change("passkey_added", name, key=key, weakens=True)
@@ -112,6 +124,10 @@ def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyCh
             yield change("revocation_moved", "revoked_keys", key=revoked)
         elif key_id not in was and key_id not in already_reported:
             yield change("revocation_added", "revoked_keys", key=revoked)
+
+
+def _classical(listed: _ListedKey) -> _ListedKey:
+    return listed[0], listed[1], replace(listed[2], mldsa44=None)
 
 
 def _listed_keys(policy: Policy) -> set[_ListedKey]:
@@ -140,8 +156,12 @@ def _compare_roots(old_root: Root, old: Policy, new_root: Root, new: Policy) -> 
     yield from _changed("root", was, now, weakens=gains or _requires_less(old_root.quorum, new_root.quorum))
     # Keys that the policy also gains or loses have already been reported by _compare_keys.
     old_keys, new_keys = _signing_keys(old_root), _signing_keys(new_root)
-    for name, _, key in _sorted(new_keys - old_keys - _signing_keys(new)):
+    was_offline, is_offline = old_keys - _signing_keys(old), new_keys - _signing_keys(new)
+    for name, _, key in _sorted(is_offline - was_offline):
         yield change("root_key_added", "root", name=name, key=key, weakens=True)
+    # Where offline keys are in use, it is no longer a matter of course that an everyday key joins the root.
+    for name, _, key in _sorted(new_keys - is_offline - (old_keys - was_offline) if was_offline else set()):
+        yield change("everyday_key_in_root", "root", name=name, key=key, weakens=True)
     for name, _, key in _sorted(old_keys - new_keys - (_signing_keys(old) - _signing_keys(new))):
         if any(signer.name == name for signer in new_root.signers):
             yield change("root_key_removed", "root", name=name, key=key)

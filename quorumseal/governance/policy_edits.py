@@ -43,7 +43,7 @@ class PolicyEditOptions(Frozen):
     as_machines: bool = False
     remove: frozenset[str] = frozenset()
     revoke: frozenset[str] = frozenset()
-    """Fingerprints or signer names. A name selects every key that any policy has listed for that signer."""
+    """Fingerprints or signer names. A name selects all current and former keys except offline keys."""
     unblock: frozenset[str] = frozenset()
     """Names or fingerprints that select keys which are blocked but were not stolen."""
     confirmed: frozenset[str] = frozenset()
@@ -106,6 +106,7 @@ def draft_change(
     expires = None if has_expired else config.expires
     release_keys = tuple(key for key in config.release_keys if key.key.id not in revoking)
     config = replace(config, without_keys=frozenset(without_keys), expires=expires, release_keys=release_keys)
+    config = _without_offline_keys(config, revoking)
     try:
         check_policy_config(config, is_first_policy=False)
     except PolicyError as error:
@@ -151,9 +152,23 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
         machines=machines,
         without_keys=config.without_keys - options.remove,
         root=config.root - options.remove,
+        offline_keys={name: keys for name, keys in config.offline_keys.items() if name not in options.remove},
         witnesses=config.witnesses and config.witnesses - options.remove,
         expires=None if options.renew else config.expires,
     )
+
+
+def _without_offline_keys(config: PolicyConfig, revoking: Set[str]) -> PolicyConfig:
+    """Drop the offline keys that are being revoked, and any administrator who then has none left.
+
+    If that administrator stayed, their everyday keys would return to the root of trust. Thieves with two
+    laptops could then block the offline keys in order to get there.
+    """
+    kept = {
+        name: [key for key in keys if key.id not in revoking] for name, keys in config.offline_keys.items()
+    }
+    offline_keys = {name: tuple(keys) for name, keys in kept.items() if keys}
+    return replace(config, offline_keys=offline_keys, root=config.root - (kept.keys() - offline_keys.keys()))
 
 
 def _find_keys(selector: str, context: PolicyContext) -> set[str]:
@@ -164,6 +179,10 @@ def _find_keys(selector: str, context: PolicyContext) -> set[str]:
     return found
 
 
+def _is_name(selector: str, context: PolicyContext) -> bool:
+    return any(name == selector for name, _ in context.owners.values())
+
+
 def _unblocked_keys(selectors: Set[str], context: PolicyContext) -> frozenset[str]:
     unblocked = set[str]()
     for selector in sorted(selectors):
@@ -171,8 +190,7 @@ def _unblocked_keys(selectors: Set[str], context: PolicyContext) -> frozenset[st
             raise invalid("not_blocked", selector=selector)
         # If one of a signer's keys reported another as stolen, the report came from either the owner or the
         # thief. The log cannot tell which keys the thief has, so unblocking all of them would be unsafe.
-        is_name = any(name == selector for name, _ in context.owners.values())
-        if blocked & context.reported_stolen and is_name:
+        if blocked & context.reported_stolen and _is_name(selector, context):
             raise invalid("unblock_needs_fingerprint", name=selector)
         unblocked |= blocked
     return frozenset(unblocked)
@@ -187,7 +205,9 @@ def _keys_to_revoke(
     """
     revoking = set(context.state.blocked - unblocked)
     for selector in selectors:
-        revoking |= _find_keys(selector, context)
+        revoking |= _find_keys(selector, context) - (
+            context.offline if _is_name(selector, context) else set()
+        )
     for name, agent in old.agents.items():
         if any(key.id in revoking for key in old.signing.get(name, ())[:1]):
             revoking.add(agent.id)
@@ -199,17 +219,17 @@ def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
 
     A thief may have used one of the victim's retired keys and then had it replaced, or even revoked with a
     time that is too late. Keys that outlived the stolen keys are excluded, because they may belong to the
-    replacement laptop. A passkey is on a separate device, so its theft affects no other key.
+    replacement laptop. A passkey or offline key is on a separate device, so its theft affects no other key.
     """
     policy, last_listed = context.state.policy, context.last_listed
     newest_stolen: dict[str, int] = {}
-    for key_id in stolen & context.owners.keys():
+    for key_id in (stolen & context.owners.keys()) - context.offline:
         name, key = context.owners[key_id]
         if name != RELEASE_KEY and not key.is_passkey:
             newest_stolen[name] = max(last_listed[key_id], newest_stolen.get(name, 0))
     affected = ((key_id, name) for key_id, (name, _) in context.owners.items() if name in newest_stolen)
     earlier = {key_id for key_id, name in affected if last_listed[key_id] <= newest_stolen[name]}
-    return earlier - listed_keys(policy, context.state.root)
+    return earlier - context.offline - listed_keys(policy, context.state.root)
 
 
 def _revoke(
@@ -244,7 +264,7 @@ def _choose(
     never guesses between two enrollments, because the coordinator could then decide whose keys are listed.
     """
     own = {key.id for key in old.keys_of(name)} - revoking
-    former = {key_id for key_id, (owner, _) in context.owners.items() if owner == name}
+    former = {key_id for key_id, (owner, _) in context.owners.items() if owner == name} - context.offline
     is_named = name in options.add or name not in old.signing
     had_agent = any(not context.owners[key_id][1].is_passkey for key_id in former)
     has_no_signing_key = bool(former) and not old.signing.get(name)

@@ -2,25 +2,29 @@
 """Parses ``policy.toml``. The comments in the template in ``policy_file_writer`` document the format."""
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Set
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Final, TypeVar
 
 from quorumseal.errors import FormatError, InvalidKeyError
 from quorumseal.frozen import replace
-from quorumseal.governance.defaults import DEFAULT_TEMPORARY_DURATION, suggest_root_threshold
+from quorumseal.governance.defaults import (
+    DEFAULT_TEMPORARY_DURATION,
+    suggest_administrators,
+    suggest_root_threshold,
+)
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
 from quorumseal.governance.report_types import invalid
 from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
 from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
-from quorumseal.kernel.signers import Key
+from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
-from quorumseal.proofs.strict_json.values import check_name, truncate_to_milliseconds
+from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_duration
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.toml_settings import parse_toml
@@ -34,30 +38,48 @@ _RULE_KEYS: Final = "action", "products", "requesters", "requester_counts", "quo
 _Read = TypeVar("_Read")
 
 
-def read_policy_config(policy_file: str, file_name: str = "policy.toml") -> PolicyConfig:
+def read_policy_config(
+    policy_file: str,
+    file_name: str = "policy.toml",
+    *,
+    current: PolicyConfig | None = None,
+    hybrid: Set[str] = frozenset(),
+) -> PolicyConfig:
     """Parse the text of a ``policy.toml`` file. ``satisfiability`` checks whether the policy could work.
+
+    Args:
+        policy_file: The text of the file.
+        file_name: The name of the file, for error messages.
+        current: The policy that the file replaces. Whatever the file omits from ``[root]`` stays as it is
+            there, so that an edit neither creates a new root of trust nor drops offline keys by accident.
+        hybrid: The people who have hybrid keys. A first policy prefers them as its default administrators.
 
     Raises:
         PolicyError: The text is not valid TOML, or a setting is missing, unknown, or invalid.
     """
     try:
         fields = FieldReader(parse_toml(policy_file, allow_dates=True))
-        config = _read_config(fields)
+        config = _read_config(fields, current, hybrid)
         fields.require_all_read()
     except FormatError as error:
         raise invalid("invalid_file", problem=(file_name, str(error.facts["detail"]))) from None
     return config
 
 
-def _read_config(fields: FieldReader) -> PolicyConfig:
+def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[str]) -> PolicyConfig:
     fields.require_known(*_TOP_LEVEL_KEYS)
     organisation = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
     without_keys = _names(fields, "without_keys")
     rules = tuple(map(_read_rule, fields.objects("rule")))
     root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
-    members = _names(root, "members", people.keys() - without_keys)
+    with_keys = {name: roles for name, roles in people.items() if name not in without_keys}
+    usual = current.root & people.keys() if current else suggest_administrators(with_keys, hybrid)
+    members = _names(root, "members", usual)
     default = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+    if current and members == current.root:
+        default = current.root_threshold
+    kept = {name: keys for name, keys in current.offline_keys.items() if name in members} if current else {}
     return PolicyConfig(
         organisation=organisation,
         people=people,
@@ -65,6 +87,7 @@ def _read_config(fields: FieldReader) -> PolicyConfig:
         without_keys=without_keys,
         root=members,
         root_threshold=_threshold(root, default, MAX_THRESHOLD),
+        offline_keys=_read_offline_keys(root.object("offline_keys")) if "offline_keys" in root else kept,
         witnesses=_names(witnesses, "members") if "members" in witnesses else None,
         witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
         rules=rules,
@@ -130,6 +153,22 @@ def _read_ssh_line(line: str) -> Key:
     raise FormatError("expected an Ed25519 or P-256 public key in the format that ssh-add -L prints")
 
 
+def _read_offline_keys(table: FieldReader) -> dict[str, tuple[Key, ...]]:
+    for name in _keys(table):
+        if not 1 <= len(table.texts(name)) <= MAX_KEYS_PER_SIGNER:
+            raise FormatError(f"{table.path(name)} must list 1 to {MAX_KEYS_PER_SIGNER} keys")
+    return {name: tuple(_parse_all(table, name, _read_offline_key)) for name in table.names()}
+
+
+def _read_offline_key(text: str) -> Key:
+    """Parse an OpenSSH public key, which is followed by the digest of its second key if it is hybrid."""
+    line, _, second = text.partition(" mldsa44=")
+    with suppress(IndexError, ValueError, InvalidKeyError, FormatError):
+        key = Key.of(PublicKey.from_ssh(decode_base64(line.split()[1])))
+        return replace(key, mldsa44=check_digest(second) if second else None)
+    raise FormatError('expected a public key as "quorumseal key offline" prints it')
+
+
 def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None:
     if "duration" not in fields:
         return DEFAULT_TEMPORARY_DURATION if action.is_temporary else None
@@ -148,7 +187,7 @@ def _read_settings(document: FieldReader) -> PolicySettings:
         if name in fields:
             signed[name] = fields.value(name)
     if "approval_order" in fields:
-        signed["turns"] = [*_parse_names(fields, "approval_order")]
+        signed["turns"] = [*_parse_all(fields, "approval_order", check_name)]
     for name in ("veto_window", "report_within"):
         if name in fields:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
@@ -167,13 +206,6 @@ def _read_settings(document: FieldReader) -> PolicySettings:
     )
     calendar.require_all_read()
     return settings
-
-
-def _parse_names(fields: FieldReader, name: str) -> tuple[str, ...]:
-    """Read an ordered list of names. Errors then mention the key in the file instead of the signed field."""
-    read_all = text_format(check_name).read_all
-    assert read_all is not None  # noqa: S101 - text formats can always be listed
-    return tuple(read_all(fields, name))
 
 
 def _read_jobs(table: FieldReader) -> list[JsonValue]:
@@ -225,10 +257,11 @@ def _keys(table: FieldReader) -> list[str]:
 
 
 def _names(fields: FieldReader, name: str, default: Iterable[str] = ()) -> frozenset[str]:
-    if name not in fields:
-        return frozenset(default)
-    readers = (FieldReader({name: text}, fields.where) for text in fields.texts(name))
-    return frozenset(_parse(reader, name, check_name) for reader in readers)
+    return frozenset(_parse_all(fields, name, check_name) if name in fields else default)
+
+
+def _parse_all(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> list[_Read]:
+    return [_parse(FieldReader({name: text}, fields.where), name, parse) for text in fields.texts(name)]
 
 
 def _parse(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> _Read:

@@ -5,12 +5,13 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Set
 from datetime import datetime, time
 from itertools import groupby
+from textwrap import indent
 from typing import Final
 
 from quorumseal.frozen import format_timestamp
 from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.kernel.policy import ReleaseKey, Rule
-from quorumseal.kernel.signers import load_key
+from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import write_duration
 from quorumseal.rules.policy_settings import PolicySettings
 
@@ -32,11 +33,13 @@ without_keys = {without_keys}
 [machines]
 {machines}
 # The policy administrators. Any change to this policy must be signed by as
-# many of them as the threshold specifies.
+# many of them as the threshold specifies. If "members" is omitted, a new
+# organization gets at most seven, and an existing one keeps its administrators.
 [root]
-members = {root}
-threshold = {root_threshold}
-
+{root}
+# Keys that replace an administrator's everyday keys for signing policy changes.
+# To create a key and its line for this table, run "quorumseal key offline".
+{offline_keys}
 # Before a bundle is published, this many agents must verify and cosign the log.
 # If "members" is omitted, the agent of every person is a witness.
 [witnesses]
@@ -98,9 +101,13 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 _DEMO: Final = "# One person has all the keys of a demo, so verify rejects its releases.\ndemo = true\n"
 
 
-def write_policy_config(config: PolicyConfig) -> str:
-    """Return the text of a commented ``policy.toml`` file for a configuration."""
-    settings = config.settings
+def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> str:
+    """Return the text of a commented ``policy.toml`` file for a configuration.
+
+    With ``omits_root``, the administrators are commented out, and are chosen once everyone has joined.
+    """
+    settings, root = config.settings, _lines([("members", config.root), ("threshold", config.root_threshold)])
+    offline_keys = "".join(write_offline_keys(*entry) for entry in sorted(config.offline_keys.items()))
     return _FILE.format(
         organisation=_toml(config.organisation),
         expires=_expires(config.expires),
@@ -108,8 +115,8 @@ def write_policy_config(config: PolicyConfig) -> str:
         demo=_DEMO if settings.drill else "",
         people=_lines(sorted(config.people.items())),
         machines=_lines(sorted(config.machines.items())),
-        root=_toml(config.root),
-        root_threshold=config.root_threshold,
+        root=indent(root, "# ") if omits_root else root,
+        offline_keys=f"{'' if offline_keys else '# '}[root.offline_keys]\n{offline_keys}",
         witnesses='# members = ["alice"]'
         if config.witnesses is None
         else f"members = {_toml(config.witnesses)}",
@@ -132,6 +139,16 @@ def write_release_key(listed: ReleaseKey) -> str:
     key = load_key(listed.key)
     fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
     return f"[[release_key]]\n{_lines(fields)}"
+
+
+def write_offline_keys(name: str, keys: Iterable[Key]) -> str:
+    """Return the line that lists an administrator's offline keys in the ``[root.offline_keys]`` table."""
+
+    def text_of(key: Key) -> str:
+        loaded, second = load_key(key), f" mldsa44={key.mldsa44}" if key.is_hybrid else ""
+        return loaded.ssh_line + second if loaded else "unusable"
+
+    return _lines([(name, [*map(text_of, keys)])])
 
 
 def _job_tables(settings: PolicySettings) -> Iterator[str]:

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
-from quorumseal.governance.policy_config import witnesses_of
+from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, max_default_threshold, members_by_role
+from quorumseal.governance.policy_config import offline_keys_of, witnesses_of
 from quorumseal.governance.report_types import PolicyNotice, notice
 from quorumseal.governance.satisfiability import (
     can_reach_quorum,
@@ -49,15 +49,19 @@ def _administrator_warnings(root: Root, policy: Policy) -> Iterator[PolicyNotice
     members = {signer.name for signer in root.signers}
     if threshold == 1:
         yield notice("single_administrator")
-    if names := irreplaceable_administrators(root):
-        yield notice("no_spare_keys", names=names)
+    offline, irreplaceable = offline_keys_of(root, policy), irreplaceable_administrators(root)
+    if irreplaceable:
+        command = "key offline FILE" if offline.keys() & irreplaceable else "key rotate --spare"
+        yield notice("no_spare_keys", names=irreplaceable, command=command)
+    if offline and len(members - offline.keys()) >= threshold:
+        yield notice("everyday_keys_administer", names=members - offline.keys())
     if len(members) >= MIN_PEOPLE_IN_LARGE_TEAM:
         roles_of = {signer.name: signer.roles for signer in policy.signers if signer.name in members}
         for role, names in members_by_role(roles_of).items():
             if threshold <= len(names) < len(members):
                 yield notice("one_role_administers", role=role)
     largest = max((count_seats(rule.quorum) for rule in policy.rules), default=0)
-    if threshold < min(largest, len(members) - 1):
+    if threshold < min(largest, max_default_threshold(len(members))):
         yield notice("low_administrator_threshold", threshold=threshold, approvals=largest)
 
 

@@ -83,6 +83,7 @@ def draft(
     if ``renews_root`` is set. ``unblocks`` contains the IDs of the blocked keys that become usable again.
     """
     signers = signers_of(config, keyring)
+    _check_offline_keys(config, keyring)
     root = _draft_root(config, signers, base.root, renews=renews_root)
     root_payload = None if root is base.root else write_payload(root)
     names_with_keys = (signer.name for signer in signers if signer.keys)
@@ -130,13 +131,25 @@ def default_expiry(at: datetime) -> datetime:
     return datetime.combine((at.astimezone(UTC) + DEFAULT_POLICY_LIFETIME).date(), time(), UTC)
 
 
+def _check_offline_keys(config: PolicyConfig, keyring: Keyring) -> None:
+    """Reject an offline key that has another use, because it would then also be on a connected computer."""
+    taken = {key.id for name in config.roles_of for key in keyring.keys_of(name)}
+    taken |= {keyring.log_key.id, *(listed.key.id for listed in config.release_keys)}
+    taken |= {revoked.id for revoked in keyring.revoked}
+    for name, keys in config.offline_keys.items():
+        for key in keys:
+            if key.id in taken:
+                raise invalid("offline_key_taken", name=name)
+            taken.add(key.id)
+
+
 def _draft_root(
     config: PolicyConfig, signers: tuple[Signer, ...], current: Root | None, *, renews: bool
 ) -> Root:
+    everyday = {signer.name: tuple(key for key in signer.keys if not key.is_passkey) for signer in signers}
+    keys_of = {**everyday, **config.offline_keys}
     members = tuple(
-        replace(
-            signer, roles=frozenset({ROOT_ROLE}), keys=tuple(key for key in signer.keys if not key.is_passkey)
-        )
+        replace(signer, roles=frozenset({ROOT_ROLE}), keys=keys_of[signer.name])
         for signer in signers
         if signer.name in config.root
     )

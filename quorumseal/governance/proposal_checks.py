@@ -2,7 +2,7 @@
 """Validates a proposal on the signer's own computer, before it is displayed or signed.
 
 The coordinator or another administrator could try to hide something in a proposal, such as an unknown
-setting, a second agent key, or a key that only the root of trust lists. One rule prevents all of these: the
+setting, a second agent key, or an extra key in the root of trust. One rule prevents all of these: the
 proposal is converted to ``policy.toml``, parsed, and drafted again, and the result must be identical byte for
 byte. A proposal that passes therefore contains only the kinds of data that the screens know how to display.
 """
@@ -143,6 +143,7 @@ def check_confirmed_keys(proposal: Proposal, fingerprints: Set[str]) -> None:
     """Reject a proposal that omits a key whose fingerprint the signer obtained from the key's owner."""
     keyring = keyring_of(proposal.policy)
     listed = {fingerprint(key) for name in keyring.signing for key in keyring.keys_of(name)}
+    listed.update(map(fingerprint, proposal.root.keys if proposal.root else ()))
     if missing := fingerprints - listed:
         raise unsafe("confirmed_key_missing", fingerprint=min(missing))
 

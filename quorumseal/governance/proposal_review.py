@@ -11,7 +11,7 @@ from datetime import datetime
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.key_and_release_history import UNKNOWN_OWNER, PolicyContext
 from quorumseal.governance.key_share_holders import find_holder_warnings
-from quorumseal.governance.policy_config import SignerThreshold
+from quorumseal.governance.policy_config import SignerThreshold, offline_keys_of
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_builder import keyring_of
@@ -20,12 +20,13 @@ from quorumseal.governance.retirement import describe_retirement, is_retirement
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.policy_lookup import all_policies
-from quorumseal.rules.policy_settings import unblocks_of
+from quorumseal.rules.policy_settings import agent_keys_of, unblocks_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
 
@@ -72,11 +73,12 @@ def review_change(
             *_warn_of_lost_bundles(policy, context, at),
             *_warn_of_suspect_keys(policy, context),
             *_warn_of_keys_added_since_theft(policy, context),
+            *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
             *find_holder_warnings([logged.policy for logged in all_policies(context.history)], policy),
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
         ),
-        unknowns=tuple(_unknowns(policy, state.policy)),
+        unknowns=tuple(_unknowns(root, policy, state)),
         invalidated=invalidated,
         unproven=unproven,
         signed_by=sponsors_of(proposal, state),
@@ -196,6 +198,21 @@ def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> I
                     yield notice("key_added_since_theft", name=name, key=key)
 
 
+def _warn_of_lost_hybrid_keys(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
+    """Warn about signers who lose a second key, or who exchange a hybrid key for a classical key."""
+
+    def keys_in(root: Root, policy: Policy) -> set[tuple[str, Key]]:
+        agents = {(agent.name, agent.key) for agent in agent_keys_of(policy)}
+        return agents | {
+            (signer.name, key) for signer in (*root.signers, *policy.signers) for key in signer.keys
+        }
+
+    before, after = keys_in(state.root, state.policy), keys_in(root, policy)
+    losing = {name for name, key in before - after if key.is_hybrid}
+    if names := losing & {name for name, key in after - before if not key.is_hybrid}:
+        yield notice("hybrid_key_lost", names=names)
+
+
 def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
     state, inherited = context.state, len(proposal.inherited)
     if is_retirement(proposal, context):
@@ -219,10 +236,17 @@ def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[Po
                 yield notice("key_reused", name=name, former_owner=context.owners[key.id][0], key=key)
 
 
-def _unknowns(policy: Policy, current: Policy) -> Iterator[PolicyNotice]:
-    before, after = keyring_of(current), keyring_of(policy)
-    if names := [name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))]:
-        yield notice("confirm_new_keys", names=names)
+def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[str, Key]]:
+    """Return the offline keys that a proposed root and policy add, each with the name of its owner."""
+    old, new = offline_keys_of(state.root, state.policy), offline_keys_of(root, policy)
+    return [(name, key) for name, keys in new.items() for key in keys if key not in old.get(name, ())]
+
+
+def _unknowns(root: Root, policy: Policy, state: LogState) -> Iterator[PolicyNotice]:
+    before, after = keyring_of(state.policy), keyring_of(policy)
+    names = {name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))}
+    if names := names | {name for name, _ in new_offline_keys(root, policy, state)}:
+        yield notice("confirm_new_keys", names=sorted(names))
     if unblocks_of(policy):
         yield notice("confirm_unblocked_keys")
     if before.log_key != after.log_key:

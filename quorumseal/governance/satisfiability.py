@@ -85,7 +85,7 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
     with_keys = config.roles_of.keys() - config.without_keys
     if len(config.people.keys() & with_keys) < 2:
         raise unworkable("too_few_people")
-    if (count := len(config.root & with_keys)) < config.root_threshold:
+    if (count := len(config.root & (with_keys | config.offline_keys.keys()))) < config.root_threshold:
         raise unworkable("too_few_administrators", threshold=config.root_threshold, count=count)
     witnesses = with_keys & (config.people.keys() if config.witnesses is None else config.witnesses)
     if len(witnesses) < config.witness_threshold:
@@ -96,6 +96,9 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
         raise unworkable("no_release_rule")
     for rule in config.rules:
         _check_rule(rule, config, config.without_keys if is_first_policy else frozenset())
+    # The coordinator drafts the first policy, so it could list its own key as someone's offline key.
+    if is_first_policy and config.offline_keys:
+        raise invalid("offline_key_in_first_policy")
     _check_release_keys(config, is_first_policy=is_first_policy)
     _check_jobs(config)
 
@@ -149,6 +152,7 @@ def _check_names(config: PolicyConfig) -> None:
     if both := config.people.keys() & config.machines.keys():
         raise invalid("person_and_machine", name=min(both))
     _check_known("[root]", config.root, config.people.keys(), "person")
+    _check_known("[root.offline_keys]", config.offline_keys, config.root, "administrator")
     _check_known("without_keys", config.without_keys, config.roles_of.keys(), "person")
     _check_known("[witnesses]", config.witnesses or (), config.roles_of.keys(), "person or machine")
     roles = {EVERYONE}.union(*config.roles_of.values())

@@ -59,6 +59,12 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "ci_machine_holds_share": ("{machine} cannot hold a key share, because the coordinator has its keys",
         "Choose other holders."),
 
+    # Offline keys.
+    "offline_key_in_first_policy": ("Offline keys can be added only after the organization has been created",
+        "Remove [root.offline_keys] from the policy for now."),
+    "offline_key_taken": ("An offline key of {name} is revoked, is listed twice, or has another use",
+        'Ask {name} to create a new key with "quorumseal key offline FILE".'),
+
     # Release keys.
     "release_key_in_first_policy": ("A release key can be added only after the organization has been created",
         "Remove [[release_key]] from the policy for now."),

@@ -12,7 +12,7 @@ from typing import Any, Final
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_config import EVERYONE, SignerThreshold, administrators_of
 from quorumseal.governance.report_types import PolicyFact
-from quorumseal.kernel.policy import Action, ReleaseKey, Root, Rule
+from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
@@ -71,8 +71,12 @@ def format_verification_code(digest: str) -> str:
 
 
 def format_log_verification_code(state: LogState) -> str:
-    """Format the log's size and Merkle root hash, which cover the policy, root of trust, and all history."""
-    return f"{state.size}: {format_verification_code(f'sha256:{state.checkpoint.root.hex()}')}"
+    """Format the log's size and Merkle root hash, which cover the policy, root of trust, and all history.
+
+    Entries of earlier logs are not counted, because members can have read different amounts of those logs.
+    """
+    checkpoint = state.checkpoint
+    return f"{checkpoint.size}: {format_verification_code(f'sha256:{checkpoint.root.hex()}')}"
 
 
 def expiry_text(expires: datetime) -> str:
@@ -128,6 +132,13 @@ def rule_text(rule: Rule) -> str:
 def _request_text(rule: Rule) -> str:
     """Return a phrase such as "a revocation of gadget or widget"."""
     return f"a {_ACTION_NOUNS.get(rule.action, rule.action)} of {names_text(sorted(rule.products), 'or')}"
+
+
+def _quorum_purpose(quorum: Rule | Root | LogConfig) -> str:
+    """Return what a quorum authorizes, such as "a release of widget" or "a policy change"."""
+    if isinstance(quorum, Rule):
+        return _request_text(quorum)
+    return "a policy change" if isinstance(quorum, Root) else "cosigning the log"
 
 
 def _signer_text(signer: Signer) -> str:
@@ -238,6 +249,7 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "holders": holders_text,
     "rule": rule_text,
     "request": _request_text,
+    "quorums": lambda quorums: all_of(map(_quorum_purpose, quorums), "or"),
     "sources": lambda sources: all_of(map(source_text, sources)) if sources else "none",
     "ci": ci_text,
 }

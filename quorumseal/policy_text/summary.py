@@ -5,7 +5,7 @@ from collections.abc import Iterator, Set
 from typing import TypeAlias
 
 from quorumseal.governance.key_and_release_history import Owners
-from quorumseal.governance.policy_config import EVERYONE, witnesses_of
+from quorumseal.governance.policy_config import EVERYONE, offline_keys_of, witnesses_of
 from quorumseal.governance.policy_warnings import irreplaceable_administrators
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
@@ -54,6 +54,8 @@ def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
     purpose = "This prevents the coordinator from rewriting the log unnoticed."
     yield "Witnesses", f"Before a bundle is published, {agents} must verify and cosign the log. {purpose}"
     yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
+    if offline := offline_keys_of(root, policy):
+        yield "Offline keys", f"The everyday keys of {all_of(offline)} cannot sign policy changes."
 
 
 def lost_key_text(root: Root) -> str:
@@ -64,14 +66,16 @@ def lost_key_text(root: Root) -> str:
     return "A key can be blocked by its owner or by any 2 people. The administrators can then replace it."
 
 
-def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
-    """Return a row for every signing key, agent key, and revoked key, and for the log's key."""
+def list_keys(root: Root, policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
+    """Return a row for every signing key, offline key, agent key, and revoked key, and for the log's key."""
 
     def text_of(key: Key) -> str:
         return key_text(key) + (" (blocked)" if key.id in blocked else "")
 
+    offline = offline_keys_of(root, policy)
     return [
         *((signer.name, text_of(key)) for signer in policy.signers for key in signer.keys),
+        *((f"{name} (offline)", text_of(key)) for name, keys in offline.items() for key in keys),
         *((f"{agent_key.name}'s agent", text_of(agent_key.key)) for agent_key in agent_keys_of(policy)),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
         *(("revoked", formatting.former_key_text(owners.get(key.id, key.id))) for key in policy.revoked_keys),

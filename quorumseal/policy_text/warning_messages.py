@@ -13,7 +13,9 @@ NOTICE_TEMPLATES: Final = {
     'policy with "quorumseal policy edit --renew".',
     "single_administrator": "A single administrator, or anyone who steals their key, can change the policy.",
     "no_spare_keys": "Every policy change requires {names:and}. In case a key is lost, each of them should "
-    'add a spare key with "quorumseal key rotate --spare".',
+    'add a spare key with "quorumseal {command}".',
+    "everyday_keys_administer": "The everyday keys of {names:and} are enough to change the policy, so the "
+    "offline keys do not protect against stolen laptops yet.",
     "one_role_administers": "The administrators in the {role} role can change the policy on their own.",
     "low_administrator_threshold": "Only {threshold} of the administrators must agree to weaken a rule that "
     "requires {approvals} approvals.",
@@ -26,6 +28,21 @@ NOTICE_TEMPLATES: Final = {
     "involves no fewer people than a regular release.",
     "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}.",
     "every_witness_required": "No bundle can be published while the agent of {names:or} is offline.",
+    # The kinds of key that a quorum depends on.
+    "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
+    'signer runs "quorumseal key rotate".',
+    "classical_quorums": "Classical keys are enough for {quorums:quorums}. Such a proof is not post-quantum.",
+    "touchless_quorums": "No one has to touch a security key or passkey for {quorums:quorums}, so a "
+    "script or an AI agent with access to the keys could approve.",
+    "touch_required": "Every quorum needs someone to touch a security key or passkey.",
+    "touch_proves_little": "A touch does not show that the person read anything, and nothing attests that a "
+    "listed key really is hardware.",
+    "classical_completion": "With your signature, this change depends on a classical key and is not "
+    "post-quantum. To avoid that, let administrators with hybrid keys sign instead.",
+    "classical_predecessor": "The active policy depends on a classical signature, which a quantum computer "
+    "could forge. Signing endorses that policy, so confirm that your colleagues really signed it.",
+    "hybrid_key_lost": "A classical key replaces a hybrid key of {names:and}. A proof that needs the new "
+    "key is not post-quantum.",
     # Threshold release keys.
     "one_person_controls_shares": "The person who administers the computers of {names:and} could sign with "
     "the release key alone.",

@@ -13,6 +13,7 @@ from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_and_release_history import owners_in
+from quorumseal.governance.policy_config import offline_keys_of
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
@@ -83,8 +84,12 @@ def run(options: Options) -> int:
 
 
 def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[str]) -> list[Key]:
-    """Return the signer's keys that have the ``selected`` fingerprints, or all keys if none is given."""
-    listed = {fingerprint(key): key for key in keyring_of(state.policy).keys_of(name)}
+    """Return the signer's keys that have the ``selected`` fingerprints, or else all everyday keys.
+
+    An offline key is not on the owner's laptop, so it is blocked only if it is selected.
+    """
+    offline = offline_keys_of(state.root, state.policy).get(name, ()) if selected else ()
+    listed = {fingerprint(key): key for key in (*keyring_of(state.policy).keys_of(name), *offline)}
     known = {signer.name for signer in state.policy.signers}
     command = agent.home.command("policy show --keys")
     if name not in known and all(owner != name for owner, _ in owners_in(agent.history).values()):

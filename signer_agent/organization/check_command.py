@@ -5,8 +5,10 @@ from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.errors import ExitCode
+from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import preview_first_policy
-from quorumseal.governance.policy_config import PolicyConfig
+from quorumseal.governance.key_kinds import describe_touch, warn_of_classical_quorums
+from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_checks import check_expiry
@@ -29,6 +31,7 @@ Check a policy.toml file, and show its changes and warnings. Nothing is signed.
 
 If you have not joined the file's organization, this command shows the policy
 that a new organization would start with."""
+_KEYS_UNKNOWN = "No one has joined yet, so this check assumes that everyone will sign with a key file."
 
 
 class Options(AgentOptions):
@@ -47,22 +50,27 @@ def run(options: Options) -> int:
     config = read_policy_file(options.file)
     if home.has_joined and home.read_trust() and home.read_settings().organisation == config.organisation:
         with open_agent(options) as agent:
-            _check_change(agent, config, file, as_json=options.json)
+            _check_change(agent, options.file, as_json=options.json)
     else:
         _check_first_policy(config, file, as_json=options.json)
     return ExitCode.DONE
 
 
-def _check_change(agent: Agent, config: PolicyConfig, file: str, *, as_json: bool) -> None:
-    context = read_policy_context(agent)
-    review = review_change(draft_checked(agent, config, PolicyEditOptions(), context), context, at=now())
+def _check_change(agent: Agent, path: str, *, as_json: bool) -> None:
+    context, file = read_policy_context(agent), shell_quote(path)
+    config = read_policy_file(path, policy_config_of(context.state.root, context.state.policy))
+    proposal = draft_checked(agent, config, PolicyEditOptions(), context)
+    root, review = proposal.root or context.state.root, review_change(proposal, context, at=now())
+    review = replace(review, warnings=(*review.warnings, *warn_of_classical_quorums(root, proposal.policy)))
+    notes = notice_texts(describe_touch(root, proposal.policy))
     if as_json:
         differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
-        print_json({"done": True, "differences": differences, "warnings": warnings})
+        print_json({"done": True, "differences": differences, "warnings": warnings, "notes": notes})
         return
     screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be proposed as the next policy of {config.organisation}.")
     draw_review(screen, review)
+    draw_marked(screen, Severity.FACT, notes)
     draw_size_warning(screen, context.state, agent.home.option)
     screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
@@ -72,11 +80,13 @@ def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> No
     check_expiry(policy, now())
     lines = describe_policy(root, policy, with_keys=False)
     warnings = notice_texts(find_warnings(root, policy, at=now()))
+    notes = [_KEYS_UNKNOWN, *notice_texts(describe_touch(root, policy))]
     if as_json:
-        print_json({"done": True, "description": lines, "warnings": warnings})
+        print_json({"done": True, "description": lines, "warnings": warnings, "notes": notes})
         return
     screen = open_screen(as_json=False)
     screen.say(Severity.FACT, f"{file} can be used to create the organization {config.organisation}.")
     screen.facts(lines)
     draw_marked(screen, Severity.WARNING, warnings)
+    draw_marked(screen, Severity.FACT, notes)
     screen.command("To create it:", f"quorumseal coordinator init {config.organisation} --policy {file}")

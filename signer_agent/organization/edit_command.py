@@ -77,7 +77,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NAME",
-        help="revoke all current and former keys of a signer, or one key by its fingerprint",
+        help="revoke a signer's current and former everyday keys, or one key by its fingerprint",
     )
     add(
         "--unblock",
@@ -143,7 +143,7 @@ def run(options: Options) -> int:
         edited = _edit(agent, config) if has_no_edits else None
         file = edited or options.file
         try:
-            config = config if file is None else read_policy_file(file)
+            config = config if file is None else read_policy_file(file, config)
             _propose(agent, config, edit_options, yes=options.yes, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
@@ -157,8 +157,10 @@ def run(options: Options) -> int:
     return ExitCode.DONE
 
 
-def read_policy_file(path: str) -> PolicyConfig:
-    return read_policy_config(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"), path)
+def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyConfig:
+    """Read a ``policy.toml`` file. Whatever it omits from ``[root]`` is taken from ``current``."""
+    text = read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace")
+    return read_policy_config(text, path, current=current)
 
 
 def draft_checked(

@@ -197,7 +197,7 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     screen.line()
     screen.command(
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
-        f"{agent.home.command('policy show --trust')} > trust.json",
+        agent.home.command("policy show --trust trust.json"),
     )
     verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     screen.command("They can then verify a release:", verify)

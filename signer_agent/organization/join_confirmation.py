@@ -221,8 +221,8 @@ def check_code_of_log(code: str, agent: Agent, *, covering: int) -> None:
     if found := _CODE_OF_LOG.fullmatch(_bare(code)):
         size, root = int(found[1]), bytes.fromhex(found[2])
         for log in agent.replica.logs():
-            is_within = max(log.first, covering) < size <= log.first + log.size
-            if is_within and agent.replica.tree_at(log, size - log.first).root() == root:
+            is_within = max(covering - log.first, 0) < size <= log.size
+            if is_within and agent.replica.tree_at(log, size).root() == root:
                 return
     next_step = (
         'Ask a colleague for the complete code that "quorumseal policy show" prints now. If that code does'

@@ -14,12 +14,16 @@ from types import MappingProxyType
 
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_and_release_history import PolicyContext, load_policy_context
+from quorumseal.governance.key_kinds import warn_of_classical_signatures
+from quorumseal.governance.policy_config import offline_keys_of
 from quorumseal.governance.policy_edits import assumed_theft_time
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_review import (
     ProposalReview,
     missing_signatures,
+    new_offline_keys,
     review_change,
     sponsors_of,
 )
@@ -28,6 +32,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
 from quorumseal.policy_text.formatting import all_of, awaited_text, root_text
+from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
 from quorumseal.rules.approval_renewal import find_interrupted, is_from_job
 from quorumseal.rules.log_state import LogState
@@ -41,7 +46,7 @@ from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
-from signer_agent.organization.screens import TRANSFER_HINT, draw_review, open_screen
+from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.signing import outdated_release_keys
 from signer_agent.signing.pending_proposals import open_proposals
@@ -103,6 +108,7 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
     Other signers accept a proposal only if one current administrator has signed both of its documents.
     """
     root = agent.state.root
+    _check_offline_keys_present(agent, proposal)
     if not _own_sources(agent, root.keys):
         reason = f"This agent has no administrator's key, and a policy change requires {root_text(root)}"
         raise UserFacingError("proposal.not_yours", reason, "Ask a policy administrator to run this command.")
@@ -111,6 +117,26 @@ def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
         raise UserFacingError(
             "proposal.not_yours", reason, "Ask one of the remaining administrators to propose the change."
         )
+
+
+def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None:
+    """Fail unless this computer can read the offline keys that the user needs in order to sign.
+
+    The user needs every offline key that the proposal adds under their name, so that no one can slip in a key
+    of their own. If it adds none, the user needs one of their current offline keys, if they have any.
+    """
+    state, name = agent.state, agent.settings.name
+    root, policy = (proposal.root or state.root, proposal.policy) if proposal else (state.root, state.policy)
+    added: list[tuple[Key, ...]] = [(key,) for owner, key in new_offline_keys(root, policy, state) if owner == name]
+    for keys in filter(None, added or [offline_keys_of(state.root, state.policy).get(name, ())]):
+        if not _own_sources(agent, keys):
+            raise UserFacingError(
+                "key.offline",
+                f"Nothing was signed, because this agent cannot read the offline key {fingerprint(keys[0])}",
+                "If that key is not yours, warn the other administrators. Otherwise, connect its drive, or"
+                " sign on your offline computer. To tell this agent where the key is, run:",
+                command=agent.home.command("key offline FILE"),
+            )
 
 
 def show_and_sign(
@@ -140,6 +166,9 @@ def show_and_sign(
         )
     screen.say(Severity.WAITING, question)
     draw_review(screen, review)
+    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
+    classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})
+    draw_marked(screen, Severity.WARNING, notice_texts(classical))
     competing = _find_competing(agent, proposal)
     for name, signers in competing.items():
         text = f"Adopting this change invalidates another proposal, which {all_of(signers)} signed: {name}"
@@ -147,7 +176,7 @@ def show_and_sign(
     if theft and is_assumed:
         text = f"The assumed time of the theft is {time_text(theft)}. To correct it, add --since TIME."
         screen.say(Severity.UNKNOWN, text, indent=GAP)
-    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
+    _check_offline_keys_present(agent, proposal)
     if not sources:
         reason = "You cannot sign this proposal, because this agent has no administrator's key"
         raise UserFacingError("proposal.not_yours", reason, "Ask the policy administrators to sign it.")
@@ -161,7 +190,8 @@ def show_and_sign(
         )
     confirm(yes=yes)
     for source in sources:
-        proposal = sign_proposal(proposal, unlock_key(source, agent.settings.passphrase_file), state)
+        passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
+        proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
     agent.transport.put_proposal(proposal)
     report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
@@ -280,9 +310,9 @@ def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
     A user who is rotating their key has two: the old key signs the new root of trust, and the new key signs
     the new policy.
     """
-    sources = filter(None, (agent.settings.key, agent.settings.next_key))
+    sources = filter(None, (agent.settings.key, agent.settings.next_key, *agent.settings.offline_keys))
     found = [source for source in sources if find_key(source) in listed]
-    if not found:
+    if not found and not agent.settings.offline_keys:
         agent.find_listed_key(agent.state)  # If the user's key is unusable, this raises the specific error.
     return found
 

@@ -5,7 +5,8 @@ import sys
 from argparse import ArgumentParser
 
 from quorumseal.cli.options import AgentOptions
-from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.consumer.trust_context import saved_status_path
+from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import policy_config_of
@@ -20,42 +21,49 @@ from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.policy_text.summary import list_keys
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
+from quorumseal.rules.key_blocks import keys_of
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state_machine import MAX_STATUS_AGE
+from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import trust_text
 from signer_agent.organization.proposals import name_of, open_enrollments
 from signer_agent.organization.screens import draw_code, draw_policy, draw_size_warning, open_screen
+from signer_agent.releases.bundle_download import fetch_published
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = "Show the current policy, its verification code, and any pending proposals."
+_TRUST_HELP = (
+    "write a trust file and its saved status for your users (without FILE: print only the trust file)"
+)
 
 
 class Options(AgentOptions):
     """The options of ``quorumseal policy show``."""
 
     toml: bool
-    trust: bool
+    trust: str | None
     keys: bool
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--toml", action="store_true", help="print the policy as policy.toml, for editing")
-    form.add_argument("--trust", action="store_true", help="print a trust file for your users")
+    form.add_argument("--trust", nargs="?", const="-", metavar="FILE", help=_TRUST_HELP)
     form.add_argument("--keys", action="store_true", help="list the fingerprints of all keys")
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
     with open_agent(options) as agent:
-        if options.trust:
-            sys.stdout.write(trust_text(_current_trust(agent)))
+        if options.trust is not None:
+            _issue_trust(agent, options.trust, as_json=options.json)
             return ExitCode.DONE
         state = agent.sync_if_possible()
         if options.json:
@@ -63,10 +71,34 @@ def run(options: Options) -> int:
         elif options.toml:
             sys.stdout.write(write_policy_config(policy_config_of(state.root, state.policy)))
         elif options.keys:
-            open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
+            open_screen(as_json=False).facts(_list_keys(agent, state))
         else:
             _draw(agent, state)
     return ExitCode.DONE
+
+
+def _issue_trust(agent: Agent, path: str, *, as_json: bool) -> None:
+    """Write a trust file and its saved status, or print only the trust file if ``path`` is "-".
+
+    The saved status lets a new user verify releases from earlier policies, and prevents a mirror from hiding
+    the revocations so far.
+    """
+    trust = _current_trust(agent)
+    if path == "-":
+        sys.stdout.write(trust_text(trust))
+        return
+    published, status = fetch_published(agent, None)
+    require(trust.oldest_policy in status.policy.lineage, "coordinator.answer")
+    files = {saved_status_path(path): published.status, path: trust_text(trust).encode()}
+    for file, content in files.items():
+        replace_file(file, content)
+    if as_json:
+        print_json({"done": True, "files": sorted(files)})
+        return
+    advice = "Give both files to your users through a channel that is separate from your downloads."
+    open_screen(as_json=False).say(
+        Severity.PROVED, f"Wrote {all_of(map(shell_quote, sorted(files)))}. {advice}"
+    )
 
 
 def _current_trust(agent: Agent) -> TrustFile:
@@ -81,7 +113,7 @@ def _current_trust(agent: Agent) -> TrustFile:
             "usage.arguments",
             "An air-gapped agent cannot issue a trust file, because its copy of the log may be outdated",
             "Ask a member whose computer can reach the coordinator to run:",
-            command="quorumseal policy show --trust > trust.json",
+            command="quorumseal policy show --trust trust.json",
         )
     state = agent.sync()
     # An honest coordinator logs a status entry every day. Without this check, a malicious coordinator could
@@ -94,7 +126,9 @@ def _current_trust(agent: Agent) -> TrustFile:
             " code with a colleague. To display the code, run:",
             command=agent.home.command("policy show"),
         )
-    return replace(agent.trust, root=state.root.digest, oldest_policy=state.policy.digest)
+    return replace(
+        agent.trust, root=state.root.digest, oldest_policy=state.policy.digest, post_quantum_required=None
+    )
 
 
 def _draw(agent: Agent, state: LogState) -> None:
@@ -134,7 +168,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "toml": write_policy_config(policy_config_of(state.root, state.policy))
         if isinstance(state.settings, PolicySettings)
         else None,
-        "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
+        "keys": _list_keys(agent, state),
         "blocked": _blocked_names(state),
         "warnings": notice_texts(find_warnings(state.root, state.policy, at=now())),
         "status_file": {"bytes": state.status_bytes, "warning": size and size.code},
@@ -145,6 +179,10 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
     }
 
 
+def _list_keys(agent: Agent, state: LogState) -> list[tuple[str, str]]:
+    return list_keys(state.root, state.policy, state.blocked, owners_in(agent.history))
+
+
 def _blocked_names(state: LogState) -> list[str]:
-    keyring = keyring_of(state.policy)
-    return [name for name in keyring.signing if any(key.id in state.blocked for key in keyring.keys_of(name))]
+    names = (signer.name for signer in state.policy.signers)
+    return [name for name in names if keys_of(name, state.policy, state.root) & state.blocked]

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+import json
+
 import pytest
 
 from quorumseal.errors import FormatError
@@ -174,7 +176,9 @@ def test_a_policy_is_described_whole() -> None:
 
 
 def test_nobody_hides_at_the_end_of_a_long_list() -> None:
-    lines = dict(describe_policy(*founded(suggested("a " * 30))))
+    everyone = json.dumps([f"p{number}" for number in range(30)])
+    file = suggested("a " * 30).replace("[root]\n", f"[root]\nmembers = {everyone}\n")
+    lines = dict(describe_policy(*founded(file)))
     assert all(
         f"p{number}" in lines[label]
         for number in range(30)

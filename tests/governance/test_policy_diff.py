@@ -142,7 +142,7 @@ def test_a_key_that_only_the_root_gains_or_loses_is_said() -> None:
     root = replace(ROOT, signers=(signer("alice/2", "root"), *ROOT.signers[1:]))
     assert lines(POLICY, POLICY, root) == [
         "· Renew the root of trust. The administrators are still any 2 of alice, bob, and carol.",
-        f"! Add a key for alice that is used only to sign policy changes: {fingerprint(key('alice/2'))}",
+        f"! Add an offline key for alice, which signs only policy changes: {fingerprint(key('alice/2'))}",
         f"· Remove a key of alice from the root of trust: {fingerprint(key('alice'))}",
     ]
 
@@ -156,7 +156,10 @@ def test_a_key_is_shown_with_its_kind_and_no_foreign_character() -> None:
 
 def test_keys_are_listed_with_their_owners() -> None:
     policy = replace(POLICY, release_keys=(SEAL,))
-    listed, described = dict(list_keys(policy, {key("bob").id}, {})), dict(describe_policy(ROOT, policy))
+    listed, described = (
+        dict(list_keys(ROOT, policy, {key("bob").id}, {})),
+        dict(describe_policy(ROOT, policy)),
+    )
     assert (listed["bob"], listed["bob's agent"]) == (
         f"{key_text(key('bob'))} (blocked)",
         key_text(key("bob/witness")),

@@ -22,6 +22,7 @@ COMPUTED_KINDS = {
     "rule_removed": {"products", "old"},
     "rule_changed": {"products", "old", "new"},
     **{kind: {"purpose", "key"} for kind in ("key_revoked", "key_removed")},
+    **{f"second_key_{verb}": {"purpose", "key"} for verb in ("added", "removed", "replaced")},
     **{kind: {"old", "new"} for kind in ("max_extensions", "report_within", "break_glass_per_quarter")},
 }
 """The changes whose kind is not a literal argument in the source code, with their facts."""

@@ -160,7 +160,7 @@ def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usua
     changes = review(org, org.wish(revoke=names("dan"))).differences
     assert f"Revoke the key {named}." in map(change_text, changes)
     org.grant(revoke=names("dan"))
-    assert ("revoked", named) in list_keys(org.state.policy, set(), org.memory.owners)
+    assert ("revoked", named) in list_keys(org.state.root, org.state.policy, set(), org.memory.owners)
 
 
 def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:
