@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The procedures of docs/manuals/offline-keys.md, with a real coordinator and real commands.
+
+Alice and Bob keep their offline keys on removable drives, and Carol keeps hers on an offline computer.
+"""
+
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
+
+pytestmark = pytest.mark.slow
+
+
+@contextmanager
+def drive(team: ProcessOrg, name: str) -> Iterator[Path]:
+    """Connect a person's removable drive, and yield the directory at which it is mounted."""
+    stored, mounted = team.computer(f"safe-of-{name}"), team.directory / f"drive-of-{name}"
+    stored.rename(mounted)
+    try:
+        yield mounted
+    finally:
+        mounted.rename(stored)
+
+
+def on_offline_computer(team: ProcessOrg, line: str, *, courier: str = "carol") -> CommandResult:
+    """Run a command on Carol's offline computer, and carry the transfer files there and back."""
+    result = team.run("vault", f"{line} --from {team.carry_log(courier, 'vault')} --out signed.transfer")
+    signed = team.computer("vault") / "signed.transfer"
+    team.run(courier, f"submit {team.copy_to(courier, signed)}")
+    signed.unlink()
+    return result
+
+
+def policy_of(team: ProcessOrg, machine: str = "alice") -> Any:
+    return team.run(machine, "policy show --json").json
+
+
+@pytest.fixture
+def team(tmp_path: Path) -> Iterator[ProcessOrg]:
+    """A default team of three that has moved to offline keys."""
+    with open_process_org(tmp_path) as team:
+        team.create_organization()
+        vault_home = team.computer("vault") / ".quorumseal"
+        vault_home.mkdir()
+        for file in "agent.toml", "trust.json", "signing.key":
+            shutil.copy(team.computer("carol") / ".quorumseal" / file, vault_home)
+        created = [team.run("vault", "key offline carol.key --no-passphrase --json").json]
+        for name in "alice", "bob":
+            with drive(team, name) as mounted:
+                created.append(team.run(name, f"key offline {mounted}/1.key --no-passphrase --json").json)
+        assert all("mldsa44=" in key["toml"] for key in created)
+        table = "\n".join(["[root.offline_keys]", *(key["toml"] for key in created)])
+        edited = policy_of(team)["toml"].replace("# [root.offline_keys]", table)
+        (team.computer("alice") / "policy.toml").write_text(edited)
+
+        assert team.run("alice", "policy edit policy.toml --yes", exit_code=None).code == "key.offline"
+        with drive(team, "alice"):
+            name = team.run("alice", "policy edit policy.toml --yes --json").json["proposal"]
+        compared = " ".join(f"--key {key['key']}" for key in created)
+        assert "classical" not in on_offline_computer(team, f"policy sign {name} {compared} --yes").text
+        (vault_home / "signing.key").unlink()
+        assert "alice (offline)" in dict(policy_of(team)["keys"])
+        yield team
+
+
+def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(team: ProcessOrg) -> None:
+    team.release("1.0")
+    since, before = datetime.now(UTC).replace(tzinfo=None).isoformat(), policy_of(team)
+
+    # The thieves have the laptops of Bob and Carol. They can block keys, even offline keys, but no more.
+    for thief in "bob", "carol":
+        assert team.run(thief, "policy edit --remove alice --yes", exit_code=None).code == "key.offline"
+    alices_key = dict(before["keys"])["alice (offline)"]
+    for selected in f"--key {alices_key}", "":
+        for thief in "bob", "carol":
+            team.run(thief, f"key block alice {selected} --yes")
+    assert policy_of(team)["policy"] == before["policy"]
+
+    compared = ""
+    for name in "bob", "carol":
+        invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitations"][name]
+        joined = team.run(f"{name}-new", f"join {invitation} --new-key --no-passphrase --yes --json").json
+        compared += f" --key {joined['key']}"
+    revocation = f"--unblock alice --revoke-key bob --revoke-key carol --since {since}{compared}"
+    with drive(team, "alice"):
+        name = team.run("alice", f"policy edit {revocation} --yes --json").json["proposal"]
+    with drive(team, "bob") as mounted:
+        team.run("bob-new", f"key offline {mounted}/1.key")
+        assert team.run("bob-new", f"policy sign {name} --yes --json").json["adopted"]
+
+    after = policy_of(team)
+    assert (after["root"], len(after["policy"]["revoked_keys"])) == (before["root"], 4)
+    team.release("1.1", approvers="bob-new carol-new")
+    team.run("alice", f"policy show --trust {team.computer('consumer')}/trust.json")
+    for version in "1.0", "1.1":  # The saved status lets a new user verify the release from the old policy.
+        team.publish(f"widget@{version}")
+        (team.computer("consumer") / "status.json").unlink(missing_ok=True)
+        assert team.verify(version, "--json").json["post_quantum"]
+    team.run("alice", "audit check")
+
+
+def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None:
+    stolen = dict(policy_of(team)["keys"])["bob (offline)"]
+    for name in "bob", "alice":
+        team.run(name, f"key block bob --key {stolen} --yes")
+    assert policy_of(team)["blocked"] == ["bob"]
+
+    with drive(team, "bob") as mounted:
+        (mounted / "1.key").unlink()
+        new = team.run("bob", f"key offline {mounted}/2.key --no-passphrase --json").json
+    lines = policy_of(team)["toml"].splitlines()
+    edited = (new["toml"] if line.startswith('bob = ["ssh-') else line for line in lines)
+    (team.computer("vault") / "policy.toml").write_text("\n".join(edited))
+    on_offline_computer(team, "policy edit policy.toml --yes")
+    with drive(team, "alice"):
+        assert "The new policy is now active" in team.sign_proposal("alice", f"--key {new['key']}").text
+
+    keys = dict(policy_of(team)["keys"])
+    assert (keys["bob (offline)"], keys["revoked"]) == (new["key"], f"{stolen} of bob")
+    team.release("1.0")
+    team.run("alice", "audit check")
+    assert "unknown signer" not in team.run("alice", "audit query lost-keys").text
