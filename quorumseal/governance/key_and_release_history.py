@@ -18,7 +18,7 @@ that legitimate releases are invalidated. Only two kinds of evidence are accepte
 Without the second kind, a signer who was offline or has a new laptop would invalidate legitimate releases.
 """
 
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Iterable, Mapping, Set
 from datetime import datetime, timedelta
 from typing import Final, TypeAlias
 
@@ -30,7 +30,7 @@ from quorumseal.rules.cosignatures import VerifiedCosignature, open_cosignature
 from quorumseal.rules.key_blocks import MAX_VOTE_TIME, all_blocks, listed_keys
 from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.policy_lookup import all_policies, find_first_position
+from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies, find_first_position
 from quorumseal.rules.policy_settings import agent_keys_of
 
 StoredBefore: TypeAlias = Callable[[datetime], int]
@@ -99,7 +99,7 @@ class PolicyContext(Frozen):
     """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
     owners: Owners
     offline: frozenset[str]
-    """The IDs of the current and former keys that were last listed as offline keys."""
+    """The IDs of all current and former offline keys, as ``offline_key_ids`` returns them."""
     first_listed: Mapping[str, int]
     """For each key, the position of the first policy that listed it."""
     last_listed: Mapping[str, int]
@@ -129,6 +129,13 @@ def owners_in(history: LogHistory) -> Owners:
     return owners
 
 
+def offline_key_ids(policies: Iterable[LoggedPolicy]) -> frozenset[str]:
+    """Return the IDs of the keys that only roots of trust have ever listed. No release depends on them."""
+    logged = list(policies)
+    in_roots = frozenset(key.id for adopted in logged for key in adopted.root.keys)
+    return in_roots.difference(key.id for adopted in logged for key in adopted.policy.keys)
+
+
 def load_policy_context(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
     """Build the context from a verified log. ``stored_before`` tells when the replica stored its entries."""
     # Votes that expired without support are ignored. They would otherwise date a later theft far too early.
@@ -140,9 +147,7 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
     reported = {key_id for _, block in blocks if block.signer == block.owner for key_id in block.keys}
     first_listed: dict[str, int] = {}
     last_listed: dict[str, int] = {}
-    offline = frozenset[str]()
     for adopted in all_policies(history):
-        offline = (offline | {key.id for key in adopted.root.keys}) - {key.id for key in adopted.policy.keys}
         listed = dict.fromkeys(listed_keys(adopted.policy, adopted.root), adopted.position)
         first_listed, last_listed = listed | first_listed, last_listed | listed
     outcomes = outcomes_of(state, history)
@@ -153,7 +158,7 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
         heads=heads_of(outcomes),
         commits={stored.entry.digest: stored for stored in history.find(index_keys.COMMITS)},
         owners=owners_in(history),
-        offline=offline,
+        offline=offline_key_ids(all_policies(history)),
         first_listed=first_listed,
         last_listed=last_listed,
         blocked_at=blocked_at,

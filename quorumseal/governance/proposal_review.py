@@ -139,7 +139,7 @@ def _newly_revoked(policy: Policy, context: PolicyContext) -> dict[int, list[str
     """Group the owners of newly revoked keys by the number of outcomes for which the keys remain valid."""
     owners: dict[int, list[str]] = {}
     for key in policy.revoked_keys:
-        if key not in context.state.policy.revoked_keys:
+        if key not in context.state.policy.revoked_keys and key.id not in context.offline:
             owner = context.owners[key.id][0] if key.id in context.owners else UNKNOWN_OWNER
             owners.setdefault(context.heads.index(key.good_until), []).append(owner)
     return owners

@@ -35,8 +35,8 @@ class PolicyChange(PolicyNotice):
 
     @property
     def adds_key(self) -> bool:
-        """Whether the change lists a new key for a signer, an agent, or a witness."""
-        return self.kind in {"key_added", "passkey_added", "root_key_added"}
+        """Whether the change lists a new or altered key for a signer, an agent, or a witness."""
+        return self.kind.startswith(("key_added", "passkey_added", "root_key_added", "second_key_"))
 
 
 class PolicyError(QuorumsealError):

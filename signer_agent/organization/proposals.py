@@ -154,7 +154,7 @@ def show_and_sign(
     """
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
-    is_assumed = bool(revoked) and not (
+    is_assumed = bool(revoked - context.offline) and not (
         since or sponsors_of(proposal, state) or is_retirement(proposal, context)
     )
     theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since

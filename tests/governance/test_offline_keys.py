@@ -17,6 +17,7 @@ from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_builder import DraftBase, draft, keyring_of
 from quorumseal.governance.proposal_checks import check_change, check_first_policy
 from quorumseal.governance.proposal_review import review_change
+from quorumseal.kernel.root_chain import SignedPolicy, open_policy
 from quorumseal.kernel.signers import Key
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.summary import describe_policy, list_keys
@@ -24,8 +25,9 @@ from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of, first_proposal
-from tests.harness.documents import START, names
+from tests.harness.documents import START, names, sign, signer
 from tests.harness.keys import key, key_ids, owner
+from tests.kernel.results import answer
 
 SAFES = "alice/safe bob/safe carol/safe"
 
@@ -74,6 +76,21 @@ def test_everyday_keys_no_longer_sign_a_policy_or_a_root(org: OrgFromPolicyFile)
     assert find_warnings(org.state.root, org.state.policy, at=org.now) == []
 
 
+def test_stolen_everyday_keys_deceive_only_users_who_pin_the_old_root(org: OrgFromPolicyFile) -> None:
+    first, current = org.state.signed.root_digests
+    thieves = "bob carol"
+    policy = sign(org.wish(renew=True).policy, thieves)
+    assert answer(open_policy, replace(org.state.signed, policy=policy), current) == "root.quorum"
+
+    forged_root = sign(
+        replace(org.state.root, signers=tuple(signer(name, "root") for name in thieves.split())), thieves
+    )
+    policy = sign(replace(org.state.policy, root=digest_of(forged_root.payload)), thieves)
+    forged = SignedPolicy(roots=(org.state.signed.roots[0], forged_root), policy=policy)
+    assert answer(open_policy, forged, current) == "root.not_pinned"
+    assert open_policy(forged, first).root != current
+
+
 def test_the_summary_and_the_list_of_keys_name_offline_keys(org: OrgFromPolicyFile) -> None:
     root, policy = org.state.root, org.state.policy
     assert "alice, bob, and carol cannot sign" in dict(describe_policy(root, policy))["Offline keys"]
@@ -85,7 +102,9 @@ def test_rotating_or_revoking_everyday_keys_keeps_the_root(org: OrgFromPolicyFil
     theft = org.wish(revoke=names("bob carol"))
     check_change(theft, org.memory, at=org.now)
     assert theft.root is None
-    assert {revoked.id for revoked in theft.policy.revoked_keys} == key_ids("bob bob/witness carol carol/witness")
+    assert {revoked.id for revoked in theft.policy.revoked_keys} == key_ids(
+        "bob bob/witness carol carol/witness"
+    )
 
 
 def test_a_policy_file_without_the_table_keeps_offline_keys(org: OrgFromPolicyFile) -> None:
@@ -101,7 +120,7 @@ def test_returning_to_an_everyday_key_is_marked_as_weakening(org: OrgFromPolicyF
     assert f"!Allow an everyday key of carol to sign policy changes: {fingerprint(key('carol'))}" in screen
 
 
-def test_revoking_the_last_offline_key_removes_the_administrator_and_nothing_else(org: OrgFromPolicyFile) -> None:
+def test_revoking_the_last_offline_key_removes_only_the_administrator(org: OrgFromPolicyFile) -> None:
     org.adopt(org.signed(org.wish(enrollment("carol/2", voucher="carol")), "alice/safe bob/safe"))
     proposal = org.wish(revoke={fingerprint(key("carol/safe"))})
     assert proposal.root is not None
@@ -155,13 +174,17 @@ def test_a_malformed_offline_key_is_reported_with_its_place(value: str) -> None:
     assert "root.offline_keys.alice" in error_of(lambda: read_policy_config(file))
 
 
-LARGE_TEAM = {f"{role}{number}": {role} for role, size in (("a", 12), ("b", 5), ("c", 2)) for number in range(size)}
+LARGE_TEAM = {
+    f"{role}{number}": {role} for role, size in (("a", 12), ("b", 5), ("c", 2)) for number in range(size)
+}
 
 
 def first_administrators(hybrid: str) -> set[str]:
     file = suggest_policy_file("acme", ["widget"], LARGE_TEAM)
     enrollments = [
-        enrollment(name, key=replace(key(name), mldsa44=digest_of(name.encode()) if name in hybrid.split() else None))
+        enrollment(
+            name, key=replace(key(name), mldsa44=digest_of(name.encode()) if name in hybrid.split() else None)
+        )
         for name in read_initial_signers(file)[1]
     ]
     root = draft_first_policy(file, enrollments, origin="acme/1", log_key=key("log"), at=START).root

@@ -310,3 +310,13 @@ def test_a_signed_policy_does_not_wait_for_a_witness_who_can_still_cosign_afterw
     assert attempt(org, org.change) == OK
     org.cosign_checkpoint("alice")
     assert org.bundle(asked)
+
+
+@pytest.mark.parametrize("order", ["alice alice/hybrid/2", "alice/hybrid/2 alice"])
+def test_a_members_hybrid_signature_is_kept_instead_of_their_classical_one(order: str) -> None:
+    org = InMemoryOrg()
+    org.change(root=replace(ROOT, signers=(signer("alice alice/hybrid/2", "root"), *ROOT.signers[1:])))
+    proposal = org.propose("")
+    for label in order.split():
+        proposal = sign_proposal(proposal, secret(label), org.state)
+    assert [signature.keyid for signature in proposal.policy_signatures] == [key("alice/hybrid/2").id]

@@ -9,6 +9,7 @@ from itertools import takewhile
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import offline_key_ids
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -121,7 +122,9 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
     }
     reason, last_good = audit.text(incident.reason), _find_last_good(incident, audit)
     counts = "None of the key's signatures are valid"
-    if last_good:
+    if keys <= offline_key_ids(audit.policies()):
+        counts = "This offline key could sign only policy changes, and those changes remain valid"
+    elif last_good:
         counts = f"The key's signatures are valid up to {time_text(last_good.entry.at)}"
     return AuditRow(
         at=at,

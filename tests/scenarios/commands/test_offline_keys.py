@@ -85,7 +85,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
 
     compared = ""
     for name in "bob", "carol":
-        invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitations"][name]
+        invitation = team.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
         joined = team.run(f"{name}-new", f"join {invitation} --new-key --no-passphrase --yes --json").json
         compared += f" --key {joined['key']}"
     revocation = f"--unblock alice --revoke-key bob --revoke-key carol --since {since}{compared}"
@@ -103,7 +103,7 @@ def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(
         team.publish(f"widget@{version}")
         (team.computer("consumer") / "status.json").unlink(missing_ok=True)
         assert team.verify(version, "--json").json["post_quantum"]
-    team.run("alice", "audit check")
+    assert "no rule violations" in team.run("alice", "audit check", exit_code=3).text
 
 
 def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None:
@@ -125,5 +125,6 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
     keys = dict(policy_of(team)["keys"])
     assert (keys["bob (offline)"], keys["revoked"]) == (new["key"], f"{stolen} of bob")
     team.release("1.0")
-    team.run("alice", "audit check")
-    assert "unknown signer" not in team.run("alice", "audit query lost-keys").text
+    audit = team.run("alice", "audit check", exit_code=3).text
+    assert "no rule violations" in audit
+    assert "This offline key could sign only policy changes" in audit

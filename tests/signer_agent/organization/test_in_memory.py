@@ -36,3 +36,20 @@ def test_the_reason_of_a_block_is_read_like_any_other(people: CliOrg, why: str) 
     assert (
         people.refused("alice", f"key block dan --reason {why} --yes", exit_code=2).code == "usage.arguments"
     )
+
+
+def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organization(people: CliOrg) -> None:
+    """This is specification rule W2."""
+    home = people.laptops.home("alice")
+    home.trust_file.unlink()
+    people.run("alice", "join", "", exit_code=3)
+    assert people.run("alice", "list", exit_code=2).code == "home.unconfirmed"
+    assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
+
+
+def test_the_verification_code_counts_only_the_entries_of_the_current_log(people: CliOrg) -> None:
+    people.link.start_new_log()
+    code = people.run("dan", "policy show --json").json["code"]
+    state = people.org.state
+    assert int(code.partition(":")[0]) == state.size - state.first < state.size
+    people.run("alice", f"join --yes --code '{code}'")
