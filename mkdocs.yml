@@ -54,6 +54,7 @@ nav:
   - Govern and audit:
       - docs/manuals/organization.md
       - docs/manuals/post-quantum.md
+      - docs/manuals/offline-keys.md
       - docs/manuals/auditor.md
       - docs/manuals/dashboard.md
   - Run the server:

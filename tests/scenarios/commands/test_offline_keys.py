@@ -72,7 +72,8 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
 
 def test_thieves_of_two_laptops_cannot_change_the_policy_and_the_owners_recover(team: ProcessOrg) -> None:
     team.release("1.0")
-    since, before = datetime.now(UTC).replace(tzinfo=None).isoformat(), policy_of(team)
+    before = policy_of(team)  # Alice's agent now has evidence that the release predates the theft.
+    since = datetime.now(UTC).replace(tzinfo=None).isoformat()
 
     # The thieves have the laptops of Bob and Carol. They can block keys, even offline keys, but no more.
     for thief in "bob", "carol":

@@ -42,9 +42,14 @@ def test_an_agent_cosigns_nothing_before_its_owner_has_confirmed_the_organizatio
     """This is specification rule W2."""
     home = people.laptops.home("alice")
     home.trust_file.unlink()
+    people.org.change()
     people.run("alice", "join", "", exit_code=3)
-    assert people.run("alice", "list", exit_code=2).code == "home.unconfirmed"
+    assert people.run("alice", "list", exit_code=3).code == "home.unconfirmed"
     assert (people.link.cosigned, home.trust_file.exists()) == ([], False)
+
+    people.run("alice", "join --no-at-login", "yes")
+    assert people.link.cosigned
+    assert people.org.state.signed.root_digests[0] in home.trust_file.read_text()
 
 
 def test_the_verification_code_counts_only_the_entries_of_the_current_log(people: CliOrg) -> None:
