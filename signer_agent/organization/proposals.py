@@ -127,7 +127,9 @@ def _check_offline_keys_present(agent: Agent, proposal: Proposal | None) -> None
     """
     state, name = agent.state, agent.settings.name
     root, policy = (proposal.root or state.root, proposal.policy) if proposal else (state.root, state.policy)
-    added: list[tuple[Key, ...]] = [(key,) for owner, key in new_offline_keys(root, policy, state) if owner == name]
+    added: list[tuple[Key, ...]] = [
+        (key,) for owner, key in new_offline_keys(root, policy, state) if owner == name
+    ]
     for keys in filter(None, added or [offline_keys_of(state.root, state.policy).get(name, ())]):
         if not _own_sources(agent, keys):
             raise UserFacingError(
