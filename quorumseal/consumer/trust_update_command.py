@@ -136,14 +136,15 @@ def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus, at: datetime)
     """Return the newer of two statuses (specification rule S4), which is the only one that will be saved.
 
     Raises ``status.forgets`` if the newer status omits an active revocation that the older status contains,
-    and has no other revocation that covers it.
+    and has no new revocation that covers it. A revocation that both statuses contain does not count, because
+    a release may have lifted it before the omitted revocation was approved.
     """
     merged = merge_statuses([offered, saved])
     require(offered.follows(saved), "policy.too_old")
     newer = offered if replace(offered, revocations=merged.revocations) == merged else saved
-    remaining = [outcome.revocation for outcome in newer.revocations if outcome.revocation]
+    added = [outcome.revocation for outcome in newer.revocations - (offered.revocations & saved.revocations)]
     for lost in filter(None, (outcome.revocation for outcome in merged.revocations - newer.revocations)):
-        if lost.is_active_at(at) and not any(_covers(revocation, lost) for revocation in remaining):
+        if lost.is_active_at(at) and not any(_covers(revocation, lost) for revocation in added if revocation):
             raise QuorumsealError("status.forgets", release=f"{lost.product} {lost.version}")
     return newer
 

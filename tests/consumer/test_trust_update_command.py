@@ -182,3 +182,18 @@ def test_a_lost_revocation_must_be_covered_by_another(
     changes: dict[str, Any] = {"action": "revoke", **again}
     acme.release(**changes)
     assert update(downloads, acme.status()) == ((0, None) if is_covered else (3, "status.forgets"))
+
+
+def test_a_lifted_revocation_does_not_cover_a_later_one_that_the_coordinator_dropped(
+    downloads: ConsumerDir,
+) -> None:
+    acme = downloads.acme
+    acme.release(action="revoke")
+    acme.release(lifts=frozenset({acme.outcomes()[-1].commit}))
+    acme.status()
+    entry, outcomes = acme.log.entries[-1], acme.outcomes()
+    second = acme.approve(acme.submit_request(action="revoke"), "alice bob carol dan")
+    acme.commit(second)
+    assert update(downloads, acme.log.status_file(entry, outcomes, acme.now, recent=[second])) == (0, None)
+    acme.now += HOUR
+    assert update(downloads, acme.log.status_file(entry, outcomes, acme.now)) == (3, "status.forgets")
