@@ -14,7 +14,7 @@ from typing import Final
 
 from coordinator.process.server_certificate import make_self_signed
 from quorumseal.keys.key_files import write_key_file
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, MlDsaPrivateKey
 from quorumseal.wire.invitations import SERVER_NAME
 from tests.harness.operator_cli import mark_database_as_unmoved
 from tests.harness.process_org import OPERATOR, ProcessOrg
@@ -22,14 +22,15 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
 
 
-def write_test_key(file: Path, label: str) -> None:
-    write_key_file(str(file), Ed25519PrivateKey(hashlib.sha256(label.encode()).digest()), None)
+def write_test_key(file: Path, label: str, *, is_hybrid: bool = True) -> None:
+    first, second = (hashlib.sha256(text.encode()).digest() for text in (label, f"second key of {label}"))
+    write_key_file(str(file), Ed25519PrivateKey(first), None, MlDsaPrivateKey(second) if is_hybrid else None)
 
 
-def write_agent_keys(home: Path, name: str) -> None:
+def write_agent_keys(home: Path, name: str, *, is_hybrid: bool = True) -> None:
     home.mkdir(mode=0o700, exist_ok=True)
-    write_test_key(home / "signing.key", name)
-    write_test_key(home / "agent.key", f"{name}/witness")
+    write_test_key(home / "signing.key", name, is_hybrid=is_hybrid)
+    write_test_key(home / "agent.key", f"{name}/witness", is_hybrid=is_hybrid)
 
 
 def soon_after(frozen: Path) -> datetime:
@@ -43,8 +44,10 @@ def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
     directory = shutil.copytree(frozen / "coordinator", team.computer(OPERATOR) / "quorumseal-coordinator")
     home = shutil.copytree(frozen / "home", team.computer("carol") / ".quorumseal")
     mark_database_as_unmoved(directory / "coordinator.db")
-    write_test_key(directory / "log.key", "log")
-    write_agent_keys(home, "carol")
+    # Fixtures from before hybrid keys existed list only classical keys.
+    is_hybrid = b'"mldsa44"' in (frozen / "consumer/status.json").read_bytes()
+    write_test_key(directory / "log.key", "log", is_hybrid=is_hybrid)
+    write_agent_keys(home, "carol", is_hybrid=is_hybrid)
     tls = make_self_signed([SERVER_NAME])
     (directory / "tls.key").touch(mode=0o600)
     (directory / "tls.key").write_bytes(tls.key)
