@@ -161,11 +161,12 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
 
     trust = team.run("alice", "policy show --trust").out
     (consumer / "trust.json").write_text(trust)
-    assert team.verify("6.6").code == "root.not_pinned"
+    assert team.verify("6.6").code == "status.unreadable"  # The forged status file is next to the bundle.
     assert team.run("consumer", "trust update --status status.json", exit_code=3).code == "root.not_pinned"
     assert (consumer / "trust.json").read_text() == trust
 
     (consumer / "status.json").unlink()
+    assert team.verify("6.6").code == "root.not_pinned"
     assert "download acme's latest status.json" in team.verify("1.0").text
     team.publish("--status")
     verified = team.verify("1.0")
