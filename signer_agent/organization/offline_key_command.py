@@ -8,7 +8,7 @@ administrator writes its public key into ``policy.toml`` instead, and the others
 from argparse import ArgumentParser
 from pathlib import Path
 
-from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.options import CommandOptions
 from quorumseal.errors import ExitCode
 from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
@@ -32,10 +32,11 @@ If FILE does not exist, this command creates a key in it. Your agent remembers
 the location, and uses the key once the administrators have listed it."""
 
 
-class Options(AgentOptions):
+class Options(CommandOptions):
     """The options of ``quorumseal key offline``."""
 
     file: str
+    home: str | None
     no_passphrase: bool
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from quorumseal.governance.bootstrap import suggest_policy_file
 from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg, open_process_org
 
 pytestmark = pytest.mark.slow
@@ -129,3 +130,22 @@ def test_offline_keys_are_blocked_revoked_and_replaced(team: ProcessOrg) -> None
     audit = team.run("alice", "audit check", exit_code=3).text
     assert "no rule violations" in audit
     assert "This offline key could sign only policy changes" in audit
+
+
+def test_a_large_new_team_gets_seven_administrators_and_no_warning_about_its_keys(tmp_path: Path) -> None:
+    with open_process_org(tmp_path) as team:
+        team.create_organization({f"p{number}": "abc"[number % 3] for number in range(8)})
+        assert [signer["name"] for signer in policy_of(team, "p7")["root"]["signers"]] == [
+            f"p{n}" for n in range(7)
+        ]
+
+        file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"a"} for number in range(8)})
+        (team.computer("p0") / "policy.toml").write_text(file)
+        checked = team.run("p0", "policy check policy.toml --json").json
+        assert "root" not in {difference["about"] for difference in checked["differences"]}
+        assert not any("lassical" in warning for warning in checked["warnings"])
+        assert "a script or an AI agent" in checked["notes"][0]
+
+        team.run("p7", "policy show --trust trust.json")
+        assert "post_quantum_required" not in (team.computer("p7") / "trust.json").read_text()
+        assert (team.computer("p7") / "trust.status.json").exists()
