@@ -5,7 +5,6 @@ An attacker may control the download directory. The search therefore has limits 
 and it only selects candidates. The caller must verify every bundle that the search returns.
 """
 
-import binascii
 import os
 import re
 from collections.abc import Iterable, Iterator, Set
@@ -19,6 +18,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_payload
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput
+from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.system.files import read_bytes, reading
 
 SUFFIX: Final = ".quorumseal.json"
@@ -102,8 +102,8 @@ def _peek_at_request(path: str) -> bytes:
     """Return a bundle's request payload, or empty bytes if it is invalid, so that the search can continue."""
     try:
         rest = read_bytes(path, MAX_DOCUMENT_BYTES).partition(_FIRST_PAYLOAD)[2]
-        return binascii.a2b_base64(rest.partition(b'"')[0], strict_mode=True)
-    except (QuorumsealError, binascii.Error):
+        return decode_base64(rest[: rest.index(b'"')].decode())
+    except (QuorumsealError, ValueError):
         return b""
 
 

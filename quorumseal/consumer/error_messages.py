@@ -68,8 +68,6 @@ EXPLANATIONS: Final = (
      _LATEST_STATUS + " Also check your clock, or --at. The time used was {now}."),
     ("status.signature", "{document} is not signed with {organisation}'s log key", _DOWNLOAD_AGAIN),
     ("status.invalid", "{document} does not match the log entry that witnesses cosigned", _DOWNLOAD_AGAIN),
-    ("status.forgets", "the newer of {document} and {kept} omits the other's revocation of {release}",
-     "Keep both files, and notify {organisation}. If they confirm the revocation is forged, delete {kept}."),
     ("clock.behind", "a file from {organisation} is dated {dated}, which is in the future",
      "Check your clock, or the value of --at. The time used was {now}."),
 

@@ -3,6 +3,7 @@
 
 Pinning prevents rollback attacks, in which someone presents an old policy whose keys have since been removed.
 The command also saves the status file, so that a mirror cannot hide a revocation that the consumer has seen.
+If a later status file lacks one of those revocations, the revocation moves into the trust file.
 """
 
 import json
@@ -23,11 +24,11 @@ from quorumseal.consumer.trust_context import (
     read_trust_file,
     saved_status_path,
 )
-from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
+from quorumseal.errors import ExitCode, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, replace
-from quorumseal.kernel.entries import Revocation
+from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, check_fresh, merge_statuses
-from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.kernel.trust_file import TrustFile, read_trust
 from quorumseal.proofs.strict_json.values import format_timestamp
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file
@@ -78,6 +79,7 @@ def run(options: Options) -> int:
         error.lead = "" if exit_code_of(error.code) is ExitCode.USAGE else "Nothing was changed"
         error.warnings += warnings
         raise
+    warnings += _describe_omitted(update)
     if options.json:
         print_json({**_update_json(update, at=at), "warnings": warnings})
     else:
@@ -99,9 +101,10 @@ def update_trust(
     Raises:
         UserFacingError: If the status file is invalid, is too old, or conflicts with the saved status file.
     """
+    data, name = _get_status(status_path, read_trust_file(trust_path)), status_path or FETCHED_STATUS_NAME
+    # The trust file is read again, so that a server that stalls cannot make this run undo another update.
     before = read_trust_file(trust_path)
     trust = replace(before, post_quantum_required=True) if require_post_quantum else before
-    data, name = _get_status(status_path, trust), status_path or FETCHED_STATUS_NAME
     offered = open_status_file(data, name, trust)
     saved, saved_path = read_saved_status(trust_path, trust), saved_status_path(trust_path)
     with explaining(organisation=trust.organisation, document=name, kept=saved_path, now=at):
@@ -109,18 +112,38 @@ def update_trust(
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
         # Otherwise, a forged successor of a classical root could become the pin, and pass as post-quantum.
         require(offered.is_post_quantum or not trust.post_quantum_required, "release.not_post_quantum")
-        status = offered if saved is None else _choose_status(offered, saved, at)
+        status = _choose_status(offered, saved, trust)
 
-    # The status file is written first. It also verifies under the old root of trust, so a crash between the
-    # two writes is harmless. Symbolic links are followed, because both files belong to the consumer and were
-    # read through the same links.
-    if status is offered:
-        replace_file(os.path.realpath(saved_path), data)
+    # An omitted revocation must neither be forgotten nor stop the update. If it stopped the update, one
+    # forged revocation would keep the consumer on a root of trust whose keys have since been retired.
+    known = offered.revocations.union(trust.revocations or (), saved.revocations if saved else ())
+    omitted = (outcome for outcome in known - status.revocations if _is_in_effect(outcome, at))
+    trust = replace(trust, revocations=tuple(sorted(omitted, key=lambda outcome: outcome.commit)) or None)
     updated = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
-    if updated != before:
-        text = json.dumps({"_type": TrustFile.TYPE, **updated.to_json()}, indent=2) + "\n"
-        replace_file(os.path.realpath(trust_path), text.encode())
+
+    # A crash between these writes is harmless. The omitted revocations are stored before the file that
+    # contains them is replaced, and the new status file also verifies under the old root of trust. Symbolic
+    # links are followed, because both files belong to the consumer and were read through the same links.
+    if status is offered:
+        if trust.revocations:
+            _write_trust(
+                trust_path, replace(trust, revocations=(*trust.revocations, *(before.revocations or ())))
+            )
+        replace_file(os.path.realpath(saved_path), data)
+    if updated != before or trust.revocations:
+        _write_trust(trust_path, updated)
     return TrustUpdate(before=before, after=updated, status=status)
+
+
+def _is_in_effect(outcome: Outcome, at: datetime) -> bool:
+    return outcome.revocation is not None and outcome.revocation.is_active_at(at)
+
+
+def _write_trust(path: str, trust: TrustFile) -> None:
+    data = (json.dumps({"_type": TrustFile.TYPE, **trust.to_json()}, indent=2) + "\n").encode()
+    with explaining(organisation=trust.organisation, document=path, trust=path):
+        read_trust(data)  # Never replace a trust file with one that is too large to be read.
+    replace_file(os.path.realpath(path), data)
 
 
 def _get_status(path: str | None, trust: TrustFile) -> bytes:
@@ -132,30 +155,28 @@ def _get_status(path: str | None, trust: TrustFile) -> bytes:
     return fetch_status(trust.status_url, trust)
 
 
-def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus, at: datetime) -> VerifiedStatus:
+def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus | None, trust: TrustFile) -> VerifiedStatus:
     """Return the newer of two statuses (specification rule S4), which is the only one that will be saved.
 
-    Raises ``status.forgets`` if the newer status omits an active revocation that the older status contains,
-    and has no new revocation that covers it. A revocation that both statuses contain does not count, because
-    a release may have lifted it before the omitted revocation was approved.
+    If post-quantum proofs are required, a saved status that is not post-quantum never wins, since it could be
+    forged.
     """
+    if saved is None or (trust.post_quantum_required and not saved.is_post_quantum):
+        return offered
     merged = merge_statuses([offered, saved])
     require(offered.follows(saved), "policy.too_old")
-    newer = offered if replace(offered, revocations=merged.revocations) == merged else saved
-    added = [outcome.revocation for outcome in newer.revocations - (offered.revocations & saved.revocations)]
-    for lost in filter(None, (outcome.revocation for outcome in merged.revocations - newer.revocations)):
-        if lost.is_active_at(at) and not any(_covers(revocation, lost) for revocation in added if revocation):
-            raise QuorumsealError("status.forgets", release=f"{lost.product} {lost.version}")
-    return newer
+    return offered if replace(offered, revocations=merged.revocations) == merged else saved
 
 
-def _covers(revocation: Revocation, lost: Revocation) -> bool:
-    """Return whether a revocation stops the same version and files as a lost one, for at least as long."""
-    return (
-        (revocation.product, revocation.version) == (lost.product, lost.version)
-        and revocation.artifacts >= lost.artifacts
-        and (revocation.until is None or (lost.until is not None and revocation.until >= lost.until))
-    )
+def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
+    """Return a warning if the update has moved revocations into the trust file."""
+    added = set(update.after.revocations or ()).difference(update.before.revocations or ())
+    revoked = sorted(f"{lost.product} {lost.version}" for outcome in added if (lost := outcome.revocation))
+    if not revoked:
+        return ()
+    releases = revoked[0] + (f" and {len(revoked) - 1} more" if revoked[1:] else "")
+    advice = f"Your trust file now lists it, so it still applies. Notify {update.after.organisation}."
+    return (f"The newest status file omits a revocation that you have seen ({releases}). {advice}",)
 
 
 def _draw_update(update: TrustUpdate, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:

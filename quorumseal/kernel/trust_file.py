@@ -4,6 +4,7 @@
 from datetime import timedelta
 
 from quorumseal.kernel.documents import Document, read_file
+from quorumseal.kernel.entries import Outcome
 from quorumseal.proofs.strict_json.objects import Address, Digest, Name
 
 
@@ -23,6 +24,8 @@ class TrustFile(Document, kw_only=True):
     max_witnessed_age: timedelta
     post_quantum_required: bool | None = None
     """Whether to refuse every proof that depends on a classical key (specification rule V8)."""
+    revocations: tuple[Outcome, ...] | None = None
+    """Revocations that the consumer has seen, but that the saved status does not contain (rule V6)."""
 
     @property
     def requires_status(self) -> bool:

@@ -144,12 +144,11 @@ def verify_whole_release(
 ) -> Commit:
     """Verify a bundle without the release's files, and return its commit.
 
-    This is for callers that vouch for all artifacts of a release without having them. If a status is given,
-    the hash of every artifact in the request is checked against its revocations (specification rule V6).
+    This is for callers that vouch for all artifacts of a release without having them. The hash of every
+    artifact in the request is checked against the known revocations (specification rule V6).
     """
     inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
     commit = verify(bundle, trust, inputs, status=status, at=at).commit
-    if status is not None:
-        request = commit.ceremony.request
-        check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, status, at)
+    request = commit.ceremony.request
+    check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, trust, status, at)
     return commit

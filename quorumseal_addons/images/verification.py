@@ -79,9 +79,8 @@ def _verify_with_bundle(
         release = verify(data, context.trust, inputs, status=context.status, at=at)
         request = release.commit.ceremony.request
         image, artifact = _match(request, read_reference(address), digest, renamed=options.renamed)
-        if context.status is not None:
-            digests = {subject.digest.sha256 for subject in image.subjects}
-            check_not_revoked(request, digests, context.status, at)
+        digests = {subject.digest.sha256 for subject in image.subjects}
+        check_not_revoked(request, digests, context.trust, context.status, at)
         if options.bundle is not None and not options.renamed:
             check_bundle_name(options.bundle, request)
         verified = VerificationResult(

@@ -36,6 +36,7 @@ OTHER_FILE: Final = SMALL.release("alice", artifacts=(subject("gadget.zip", b"ot
 UNAPPROVED: Final = SMALL.ask().commit()
 UNWITNESSED: Final = SMALL.ask().approve("alice").commit("")
 CUT_SHORT: Final = RELEASED.edit(BUNDLE, lambda data: data[:-1])
+UNCLOSED: Final = GLASS.edit(BUNDLE, lambda data: data[: data.index(b'"', data.index(b'"payload":"') + 11)])
 NO_REQUEST: Final = RELEASED.having({BUNDLE: DAMAGED})
 REVOKED: Final = RELEASED.having({STATUS: REVOKING})
 
@@ -291,6 +292,7 @@ CASES: Final[Table] = {
         "A bundle's name has a hyphen after another product": _called("gadget-1.0.json"),
     },
     ("command", "release.provisional"): {
-        "A bundle's name is judged last": _called("widget@2.0.quorumseal.json", GLASS)
+        "A bundle's name is judged last": _called("widget@2.0.quorumseal.json", GLASS),
+        "A request without its closing quote is no candidate": _among(UNCLOSED, GLASS, expected=GLASS),
     },
 }

@@ -59,6 +59,11 @@ def _revoked(scene: Scene, action: str = "revoke", **changes: Any) -> Scene:
     return scene.release(action=action, **changes).status()
 
 
+def _remembered(scene: Scene, revoking: Scene, **changes: Any) -> Scene:
+    """List the last outcome of ``revoking`` in the trust file of ``scene``."""
+    return scene.trusting(revocations=[{**revoking.outcomes[-1].to_json(), **changes}])
+
+
 def _lifted(scene: Scene, **changes: Any) -> Scene:
     return scene.release(lifts=names(scene.outcomes[-1].commit), **changes).status()
 
@@ -208,9 +213,18 @@ CASES: Final[Table] = {
         "A hold has just ended": HELD.wait(3 * DAY),
         "A release lifts the hold": _lifted(HELD),
         "A release lifts the revocation": _lifted(REVOKED),
+        "A release lifts a revocation in the trust file": _remembered(_lifted(REVOKED), REVOKED),
+        "A hold in the trust file has ended": _remembered(GOOD.wait(3 * DAY), HELD),
+        "The trust file lists an outcome without a revocation": _remembered(GOOD, GOOD),
+        "The trust file lists no revocations": GOOD.trusting(revocations=[]),
     },
     ("V6", "release.revoked"): {
         "The release is revoked": REVOKED,
+        "Only the trust file has the revocation": _remembered(GOOD.status(), REVOKED),
+        "The trust file has the revocation, and there is no status": _remembered(GOOD, REVOKED),
+        "The trust file has another revocation than the lifted one": _remembered(
+            _lifted(REVOKED), REVOKED, commit=ELSEWHERE
+        ),
         "The revocation names no bytes": _revoked(GOOD, artifacts=()),
         "The version was revoked with other bytes": _revoked(GOOD, artifacts=OTHER_BYTES),
         "The bytes were revoked under another version": _revoked(GOOD, version="0.9"),
@@ -230,7 +244,11 @@ CASES: Final[Table] = {
         "A new log has inherited the revocation": _new_log(REVOKED, REVOKED),
         "Stolen witness keys invent a revocation": GOOD.listing(*GOOD.outcomes, INVENTED).status(),
     },
+    ("V6", "format.malformed"): {
+        "An outcome in the trust file has an unknown field": _remembered(GOOD, REVOKED, reason="lost"),
+    },
     ("V6", "release.held"): {
+        "Only the trust file has the hold": _remembered(GOOD, HELD),
         "A hold is about to end": HELD.wait(3 * DAY - TICK),
         "The bytes are held under another version": _revoked(GOOD, "hold", version="0.9"),
         "A held release is approved again": HELD.wait(HOUR).release(),

@@ -93,6 +93,18 @@ def test_trust_update_never_pins_a_root_that_needed_a_classical_key(hybrid: Cons
     assert not (hybrid.directory / "trust.status.json").exists()
 
 
+def test_requiring_post_quantum_proofs_replaces_a_longer_classical_status(hybrid: ConsumerDir) -> None:
+    acme = hybrid.acme
+    genuine, root = acme.status(), acme.log.governance.root
+    acme.change(HYBRID, root=replace(root, signers=root.signers[:4]), root_by=ONE_CLASSICAL)
+    hybrid.put("trust.status.json", acme.status())
+    hybrid.put("offered.json", genuine)
+    assert hybrid.run("trust update --status offered.json --json").json["code"] == "policy.too_old"
+    assert hybrid.run("trust update --status offered.json --require-post-quantum").exit == 0
+    assert (hybrid.directory / "trust.status.json").read_bytes() == genuine
+    assert hybrid.answer() == (0, None)
+
+
 @pytest.mark.parametrize(
     "damage",
     [

@@ -2,14 +2,13 @@
 """Checks that ``trust update`` never rolls a trust file or its saved status file back."""
 
 import os
-from typing import Any
 
 import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import read_trust
-from tests.harness.consumer_dir import ConsumerDir
-from tests.harness.documents import DAY, HOUR, subject
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir
+from tests.harness.documents import DAY, HOUR
 from tests.harness.example_org import FIRST, ROOT, ExampleOrg
 from tests.harness.web import page, serving
 
@@ -90,45 +89,96 @@ def test_of_two_statuses_under_one_policy_the_later_is_kept(downloads: ConsumerD
         assert (update(downloads, offered), kept(downloads)) == ((0, None), expected)
 
 
-@pytest.mark.parametrize(("action", "later"), [("revoke", (3, "status.forgets")), ("hold", (0, None))])
-def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
-    downloads: ConsumerDir, action: str, later: tuple[int, str | None]
-) -> None:
-    acme = downloads.acme
+def kept_revocations(downloads: ConsumerDir) -> int:
+    return len(read_trust((downloads.directory / "trust.json").read_bytes()).revocations or ())
+
+
+def with_and_without(acme: ExampleOrg, action: str = "revoke") -> tuple[bytes, bytes]:
+    """Return a status file with an unwitnessed revocation, and a later one from which it was dropped."""
     acme.status()
-    entry, outcomes, asked = (
-        acme.log.entries[-1],
-        acme.outcomes(),
-        acme.approve(acme.submit_request(action=action), "alice bob carol dan"),
-    )
+    entry, outcomes = acme.log.entries[-1], acme.outcomes()
+    asked = acme.approve(acme.submit_request(action=action), "alice bob carol dan")
     acme.commit(asked)
-    assert update(downloads, acme.log.status_file(entry, outcomes, acme.now, recent=[asked])) == (0, None)
-    acme.now += HOUR
-    without = acme.log.status_file(entry, outcomes, acme.now)
-    assert update(downloads, without) == (3, "status.forgets")
-    acme.now += 4 * DAY
-    assert update(downloads, without) == later
-
-
-@pytest.mark.parametrize("changes_policy", [False, True])
-def test_no_revocation_of_either_file_is_lost(downloads: ConsumerDir, changes_policy: bool) -> None:
-    acme = downloads.acme
-    outcomes = acme.outcomes()
-    entry = acme.log.state(outcomes, acme.now)
-    acme.run_witnesses()
-    log, acme.log = acme.log, acme.log.fork()
-    asked = acme.approve(acme.submit_request(action="revoke"), "alice bob carol dan")
-    acme.log.commit(asked, acme.now)
     revoking = acme.log.status_file(entry, outcomes, acme.now, recent=[asked])
-    acme.log, acme.now = log, acme.now + HOUR
-    if changes_policy:
-        acme.change()
-    newer = acme.status()
+    acme.now += HOUR
+    return revoking, acme.log.status_file(entry, outcomes, acme.now)
+
+
+@pytest.mark.parametrize(
+    ("action", "code", "later"), [("revoke", "release.revoked", 1), ("hold", "release.held", 0)]
+)
+def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
+    downloads: ConsumerDir, action: str, code: str, later: int
+) -> None:
+    revoking, without = with_and_without(downloads.acme, action)
+    assert update(downloads, revoking) == (0, None)
+    downloads.put("offered.json", without)
+    warning = "omits a revocation that you have seen (widget 1.0)"
+    assert warning in downloads.run("trust update --status offered.json").text
+    assert (kept(downloads), downloads.answer()) == (without, (4, code))
+    downloads.acme.now += 4 * DAY
+    assert warning not in downloads.run("trust update --status offered.json").text
+    assert kept_revocations(downloads) == later
+
+
+def test_a_revocation_leaves_the_trust_file_when_the_status_has_it_again(downloads: ConsumerDir) -> None:
+    for status in with_and_without(downloads.acme):
+        assert update(downloads, status) == (0, None)
+    assert update(downloads, downloads.acme.status()) == (0, None)
+    assert (kept_revocations(downloads), downloads.answer()) == (0, (4, "release.revoked"))
+
+
+def test_the_revocation_of_an_older_offered_status_is_kept_too(downloads: ConsumerDir) -> None:
+    revoking, without = with_and_without(downloads.acme)
+    downloads.put("trust.status.json", without)
+    assert update(downloads, revoking) == (0, None)
+    assert (kept(downloads), downloads.answer()) == (without, (4, "release.revoked"))
+
+
+@pytest.mark.parametrize("writes", [0, 1, 2])
+def test_no_crash_loses_an_omitted_revocation(
+    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch, writes: int
+) -> None:
+    revoking, without = with_and_without(downloads.acme)
     downloads.put("trust.status.json", revoking)
-    assert update(downloads, newer) == (3, "status.forgets")
-    assert "is forged, delete trust.status.json" in downloads.run("trust update --status offered.json").text
-    downloads.put("trust.status.json", newer)
-    assert update(downloads, revoking) == (3, "policy.too_old" if changes_policy else "status.forgets")
+    downloads.put("offered.json", without)
+    rename, remaining = os.replace, iter(range(writes))
+
+    def rename_until_crash(draft: str, target: str) -> None:
+        if next(remaining, None) is None:
+            raise KeyboardInterrupt
+        rename(draft, target)
+
+    monkeypatch.setattr(os, "replace", rename_until_crash)
+    assert downloads.run("trust update --status offered.json").exit == 130
+    assert downloads.answer() == (4, "release.revoked")
+
+
+def test_a_revocation_that_the_organization_never_logged_does_not_freeze_the_pin(
+    downloads: ConsumerDir,
+) -> None:
+    acme, other = downloads.acme, ExampleOrg()
+    other.release(action="revoke", version="99", artifacts=())
+    downloads.put("trust.status.json", other.status())
+    acme.now += HOUR
+    acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
+    assert update(downloads, acme.status()) == (0, None)
+    pinned = read_trust((downloads.directory / "trust.json").read_bytes()).root
+    assert (pinned, kept_revocations(downloads)) == (acme.log.governance.root.digest, 1)
+    assert downloads.answer() == (0, None)
+
+
+def test_a_stalled_download_does_not_undo_a_change_to_the_trust_file(downloads: ConsumerDir) -> None:
+    status = downloads.acme.status()
+
+    def change_and_answer(_: object) -> bytes:
+        downloads.trust(status_required=True)
+        return page(status)
+
+    with serving(change_and_answer) as host:
+        downloads.trust(status_url=f"http://{host}/")
+        assert downloads.run("trust update").exit == 0
+    assert read_trust((downloads.directory / "trust.json").read_bytes()).status_required
 
 
 def test_a_trust_file_that_is_a_link_stays_one(downloads: ConsumerDir) -> None:
@@ -158,42 +208,10 @@ def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
     assert update(downloads, status) == (0, None)
 
 
-@pytest.mark.parametrize(
-    ("lost_action", "again", "is_covered"),
-    [
-        ("revoke", {}, True),
-        ("revoke", {"artifacts": (subject(), subject("more", b"more"))}, True),
-        ("hold", {}, True),
-        ("hold", {"action": "hold"}, True),
-        ("revoke", {"action": "hold"}, False),
-        ("revoke", {"artifacts": ()}, False),
-        ("revoke", {"version": "1.1"}, False),
-        ("revoke", {"product": "gadget"}, False),
-    ],
-)
-def test_a_lost_revocation_must_be_covered_by_another(
-    downloads: ConsumerDir, lost_action: str, again: dict[str, Any], is_covered: bool
-) -> None:
-    acme, other = downloads.acme, ExampleOrg()
-    other.release(action=lost_action)
-    downloads.put("trust.status.json", other.status())
-    acme.now += HOUR
-    acme.change()
-    changes: dict[str, Any] = {"action": "revoke", **again}
-    acme.release(**changes)
-    assert update(downloads, acme.status()) == ((0, None) if is_covered else (3, "status.forgets"))
-
-
-def test_a_lifted_revocation_does_not_cover_a_later_one_that_the_coordinator_dropped(
-    downloads: ConsumerDir,
-) -> None:
+def test_a_lifted_revocation_does_not_replace_a_later_one_that_was_dropped(downloads: ConsumerDir) -> None:
     acme = downloads.acme
     acme.release(action="revoke")
-    acme.release(lifts=frozenset({acme.outcomes()[-1].commit}))
-    acme.status()
-    entry, outcomes = acme.log.entries[-1], acme.outcomes()
-    second = acme.approve(acme.submit_request(action="revoke"), "alice bob carol dan")
-    acme.commit(second)
-    assert update(downloads, acme.log.status_file(entry, outcomes, acme.now, recent=[second])) == (0, None)
-    acme.now += HOUR
-    assert update(downloads, acme.log.status_file(entry, outcomes, acme.now)) == (3, "status.forgets")
+    downloads.put(BUNDLE, acme.release(lifts=frozenset({acme.outcomes()[-1].commit})))
+    assert (update(downloads, acme.status()), downloads.answer()) == ((0, None), (0, None))
+    for status in with_and_without(acme):
+        assert (update(downloads, status), downloads.answer()) == ((0, None), (4, "release.revoked"))

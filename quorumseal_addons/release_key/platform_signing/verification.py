@@ -46,9 +46,8 @@ def verify_platform_signed_files(
         key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
         files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
         matched = match_files(replace(request, artifacts=shipped), files, renamed=options.renamed)
-        if context.status is not None:
-            hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}
-            check_not_revoked(request, hashes, context.status, options.at)
+        hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}
+        check_not_revoked(request, hashes, context.trust, context.status, options.at)
         # A release key is classical, so its statement never satisfies specification rule V8.
         is_required = context.trust.post_quantum_required
         require(not is_required, "release.not_post_quantum", release_key=key.fingerprint)
