@@ -157,6 +157,9 @@ CASES: Final[Table] = {
         .write("note")
         .cosign(DAN),
         "A void hybrid approval was spare": _erin_void(_release(MIXED, f"{ERIN} {APPROVERS}")),
+        "A hybrid approver has left since the release": GOOD.change(ALICE, signers=_without("dan")).status(
+            ALICE
+        ),
         "A classical log key signed the status": _required(LISTED),
         "A post-quantum status vouches for a classical policy": CLASSICAL_POLICY.change(ALICE).status(ALICE),
         "A post-quantum status ignores the bundle's own signatures": CLASSICAL_POLICY.status_of(LISTED),
@@ -207,6 +210,7 @@ CASES: Final[Table] = {
         "Only a classical witness cosigned": CLASSICAL_WITNESS,
         "One of two needed witnesses is classical": TWO_WITNESSES.commit(f"{ALICE} carol"),
         "The hybrid witness came as the request expired": CLASSICAL_WITNESS.wait(WEEK).cosign(ALICE),
+        "The hybrid witness came after the request expired": CLASSICAL_WITNESS.wait(2 * WEEK).cosign(ALICE),
         "The hybrid witness came as the policy expired": LAST_DAY.commit("carol").wait(DAY).cosign(ALICE),
         "The hybrid witness is void and a classical one remains": APPROVED.commit(f"{ALICE} carol")
         .change(ALICE, log=log(DAN), revoked_keys=revoked_keys(f"{ALICE}/witness"))
@@ -225,6 +229,12 @@ CASES: Final[Table] = {
         "A classical key approved a break-glass": CLASSICAL_GLASS,
         "The newest break-glass rule needs a classical approval": _break_glass(f"bob {APPROVERS}")
         .change(ALICE, rules=(THREE_SEATS,))
+        .status(ALICE),
+        "Only the earlier break-glass rule needs a classical approval": _release(
+            _begin(rules=(THREE_SEATS,)), f"bob {APPROVERS}", action="break-glass"
+        )
+        .option("--allow-break-glass")
+        .change(ALICE, rules=(BREAK_GLASS,))
         .status(ALICE),
         "A release after a migration has the old pin": AFTER_MIGRATION,
         "A release before a migration has the new pin": _pinned_last(MIGRATED.status(ALICE)),

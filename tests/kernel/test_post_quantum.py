@@ -18,8 +18,9 @@ from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verif
 from scripts.cases import hybrid_envelopes, hybrid_witnesses, post_quantum, unknown_schemes, verdicts
 from scripts.cases.organization import root_of
 from scripts.cases.scene import ACCEPTED, BUNDLE, CLASSICAL, KEPT_STATUS, POST_QUANTUM, STATUS, TRUST, Scene
-from tests.harness.documents import ARTIFACT, START, sign, signer, subject
+from tests.harness.documents import ARTIFACT, START, log, revoked_keys, sign, signer, subject
 from tests.harness.old_cryptography import DEFECTS, without_mldsa
+from tests.kernel.results import answer
 
 _TABLES: Final = (
     *(module.CASES for module in (hybrid_envelopes, hybrid_witnesses, post_quantum, unknown_schemes)),
@@ -68,6 +69,12 @@ def test_the_kernel_gives_the_result_that_the_specification_requires(description
 def test_a_classical_witness_still_determines_when_a_post_quantum_release_was_witnessed() -> None:
     release = verify_scene(SCENES["The hybrid witness comes second and just in time"][0])
     assert (release.is_post_quantum, release.witnessed_at) == (True, START)
+
+
+def test_an_unknown_witness_is_reported_before_a_revoked_one_because_an_upgrade_might_help() -> None:
+    cosigned = unknown_schemes.WITH_WITNESS.commit("alice dan")
+    scene = cosigned.change(log=log("carol"), revoked_keys=revoked_keys("alice/witness")).status("carol")
+    assert answer(verify_scene, scene) == "format.unknown"
 
 
 @pytest.mark.parametrize(
