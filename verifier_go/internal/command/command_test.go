@@ -25,6 +25,13 @@ func enter(t *testing.T, name string) {
 	t.Chdir(directory)
 }
 
+// addToTrust adds a JSON member to the trust file in the working directory.
+func addToTrust(t *testing.T, member string) {
+	trust, err := os.ReadFile("trust.json")
+	must(t, err)
+	must(t, os.WriteFile("trust.json", []byte(strings.Replace(string(trust), "{", "{"+member+",", 1)), 0o600))
+}
+
 // unwrapped checks that the output fits in 79 columns, and returns it with its wrapped lines joined.
 func unwrapped(t *testing.T, screen string) string {
 	t.Helper()
@@ -113,10 +120,7 @@ func TestAnInvalidStatusNextToTheFileNeverHidesARevocation(t *testing.T) {
 
 func TestWithAStatusURLTheStatusNextToTheFileIsUsedOnlyOffline(t *testing.T) {
 	enter(t, revoked)
-	trust, err := os.ReadFile("trust.json")
-	must(t, err)
-	withURL := strings.Replace(string(trust), "{", `{"status_url": "https://acme.example/status.json",`, 1)
-	must(t, os.WriteFile("trust.json", []byte(withURL), 0o600))
+	addToTrust(t, `"status_url": "https://acme.example/status.json"`)
 	expect(t, 7, "[status.missing]", "widget.tar.gz")
 	expect(t, 4, "[release.revoked]", "widget.tar.gz", "--offline")
 	expect(t, 4, "[release.revoked]", "widget.tar.gz", "--status", "status.json")
@@ -160,6 +164,40 @@ func TestTheSearchForABundleStopsOnlyBeyondItsLimits(t *testing.T) {
 			expectAmongBundles(t, 2, "[usage.bundles]", "widget.tar.gz")
 		})
 	}
+}
+
+func TestTheSearchNeverConsidersAnOversizedBundle(t *testing.T) {
+	enter(t, good)
+	must(t, os.Rename("bundle.json", "widget"+bundleSuffix))
+	must(t, os.WriteFile("other"+bundleSuffix, []byte("{}"), 0o600))
+
+	must(t, os.Truncate("widget"+bundleSuffix, 8<<20))
+	expectAmongBundles(t, 3, "[format.malformed]", "widget.tar.gz")
+	must(t, os.Truncate("widget"+bundleSuffix, 8<<20+1))
+	expectAmongBundles(t, 3, "[bundle.missing]", "widget.tar.gz")
+
+	must(t, os.Remove("other"+bundleSuffix)) // A single bundle is used without a search.
+	expectAmongBundles(t, 3, "(it is larger than 8 MiB)", "widget.tar.gz")
+}
+
+func TestAnOversizedBundleIsRefusedBeforeARequiredStatusIsMissed(t *testing.T) {
+	enter(t, good)
+	addToTrust(t, `"status_url": "https://acme.example/status.json"`)
+
+	must(t, os.Truncate("bundle.json", 8<<20))
+	expect(t, 7, "[status.missing]", "widget.tar.gz")
+	must(t, os.Truncate("bundle.json", 8<<20+1))
+	expect(t, 3, "[format.malformed]", "widget.tar.gz")
+}
+
+func TestARevocationInTheTrustFileAppliesWithAndWithoutAStatus(t *testing.T) {
+	enter(t, good)
+	addToTrust(t, `"revocations": [{"commit": "sha256:`+strings.Repeat("0", 64)+`",
+		"revocation": {"product": "widget", "version": "1.0", "artifacts": []}}]`)
+
+	expect(t, 4, "[release.revoked]", "widget.tar.gz")
+	must(t, os.Remove("status.json"))
+	expect(t, 4, "[release.revoked]", "widget.tar.gz")
 }
 
 func TestAStrayFileInADirectoryDoesNotHideTheBundle(t *testing.T) {
