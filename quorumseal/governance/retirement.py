@@ -26,7 +26,7 @@ from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.proposals import Proposal
 
-MAX_NAMED_RELEASES: Final = 10
+MAX_NAMED_RELEASES: Final = 19
 """How many of each product's retired releases a review names."""
 
 
@@ -119,6 +119,7 @@ def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[
         if entries := [entry for entry in commits if entry.digest in retired]:
             newest = (load_ceremony(history, entry.ceremony or "") for entry in entries[-MAX_NAMED_RELEASES:])
             versions = [ceremony.request.version for ceremony in newest][::-1]
+            versions += [f"{older:,} more"] if (older := len(entries) - len(versions)) else []
             yield notice(
                 "releases_retired", product=product, count=len(entries), at=entries[-1].at, versions=versions
             )

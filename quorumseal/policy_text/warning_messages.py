@@ -61,11 +61,11 @@ NOTICE_TEMPLATES: Final = {
     "{request.action:action} of {request.product} {request.version} on {at:time}. Later ones become invalid.",
     "new_log": "The current log ends. The new log inherits all releases and revocations that this computer "
     "knows of ({inherited:,} in total).",
-    "new_log_retires": "The current log ends. The new log keeps {inherited:,} releases, revocations, and "
-    "holds, including every revocation in effect. It retires the other {retired:,}. Users who check the "
-    "status file can no longer verify a retired release.",
-    "releases_retired": "This retires {count:release_count} of {product}, approved up to {at:time}. The "
-    "newest retired versions are: {versions:and}.",
+    "new_log_retires": "The current log ends. The new log retires old releases and ended holds ({retired:,} "
+    "in total), and keeps every revocation and all other releases and holds ({inherited:,} in total). Users "
+    "who check the status file can no longer verify a retired release.",
+    "releases_retired": "This retires {count:release_count} of {product}, approved up to {at:time}. "
+    "Retired versions, starting with the newest: {versions:and}.",
     "unknown_retired": "This retires {count:release_count} from an earlier log. This computer has no record "
     "of what they are.",
     "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",

@@ -14,6 +14,7 @@ from quorumseal.governance.policy_warnings import find_warnings
 from quorumseal.governance.proposal_checks import check_expiry
 from quorumseal.governance.proposal_review import review_change
 from quorumseal.policy_text.changes import changes_to_json
+from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.policy_text.summary import describe_policy
 from quorumseal.policy_text.warning_messages import notice_texts
 from quorumseal.record.severity import Severity
@@ -65,6 +66,7 @@ def _check_change(agent: Agent, path: str, *, as_json: bool) -> None:
     notes = notice_texts(describe_touch(root, proposal.policy))
     if as_json:
         differences, warnings = changes_to_json(review.differences), notice_texts(review.warnings)
+        warnings += [f"{size.reason}."] if (size := find_size_warning(context.state)) else []
         print_json({"done": True, "differences": differences, "warnings": warnings, "notes": notes})
         return
     screen = open_screen(as_json=False)

@@ -2,7 +2,6 @@
 """The status file and every bundle stay readable, and a full status file never blocks the way out."""
 
 import json
-from itertools import count
 
 import pytest
 
@@ -18,6 +17,7 @@ from quorumseal.rules import admission, size_limits
 from quorumseal.rules.bundle_builder import make_status
 from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.log_state import outcomes_of, read_snapshot, write_snapshot
+from quorumseal.rules.policy_lookup import is_planned_log
 from quorumseal.rules.size_limits import MIB, RELEASE_BYTES, outcome_bytes, request_bytes
 from tests.harness.documents import DAY, names, need, rejection, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, ROOT, InMemoryOrg, witnessed_log
@@ -129,11 +129,9 @@ def test_a_flood_of_rejections_leaves_room_for_the_quorum_and_for_a_veto(
     org = large_team()
     monkeypatch.setattr(admission, limit, org.state.policy_bytes + 50_000 if "BYTES" in limit else 12)
     asked = org.submit_request()
-    for number in count():
-        name = f"engineer{number}"
-        if (answer := sends(org, rejection(name, asked, org.now, "engineering"), key(name))) != OK:
-            break
-    assert (answer, number > 2) == ("decision.no_room", True)
+    engineers = (f"engineer{number}" for number in range(15))
+    answers = [sends(org, rejection(name, asked, org.now, "engineering"), key(name)) for name in engineers]
+    assert (answers[:3], answers[-1]) == ([OK] * 3, "decision.no_room")
     org.approve(asked, "alice", "engineering")
     if ending is EndReason.COMMITTED:
         org.approve(asked, "bob", "engineering")
@@ -148,3 +146,8 @@ def test_the_roots_count_toward_the_size_of_a_bundle(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(admission, "MAX_DOCUMENT_BYTES", org.state.policy_bytes + 10_000)
     assert asks(org, version="2.0") == "request.too_large"
     assert approves(org, asked, "alice") == "decision.no_room"
+
+
+def test_only_a_new_log_with_the_same_key_is_planned() -> None:
+    logs = (POLICY.log, witnessed_log(origin="acme/2"), witnessed_log(origin="acme/2", by="log/2"))
+    assert [is_planned_log(POLICY, replace(POLICY, log=log)) for log in logs] == [False, True, False]

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -17,9 +18,11 @@ from coordinator.membership.store import StoredProposal, load_membership, put
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
-from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.entries import Outcome, heads_of, read_body, read_entry
+from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
+from quorumseal.rules.size_limits import MAX_STATUS_BYTES_FOR_POLICY, RELEASE_BYTES
 from quorumseal.wire.transport import Transport
 from tests.harness.documents import DAY, signer
 from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
@@ -222,3 +225,17 @@ def test_a_caller_has_only_one_proposal_that_inherits_outcomes(served: GrpcOrg) 
         proposal = served.propose("alice", log=witnessed_log(origin=origin), seen=heads_of(inherited)[-1])
         alice.put_proposal(replace(proposal, inherited=inherited))
         assert set(kept(alice)) == {ordinary.policy.digest, proposal.policy.digest}
+
+
+@pytest.mark.slow
+def test_a_new_log_that_inherits_a_full_status_file_passes_through_the_api_and_the_database(
+    served: GrpcOrg,
+) -> None:
+    count = (MAX_STATUS_BYTES_FOR_POLICY - served.state.status_bytes - 1024) // RELEASE_BYTES
+    inherited = tuple(Outcome(commit=digest_of(b"%d" % number)) for number in range(count))
+    changes: dict[str, Any] = {"log": witnessed_log(origin="acme/2"), "seen": heads_of(inherited)[-1]}
+    served.link("alice").put_proposal(replace(served.propose("alice", **changes), inherited=inherited))
+    (pending,) = served.link("bob").get_pending().proposals
+    served.link("bob").put_proposal(sign_proposal(pending, secret("bob"), served.state))
+    first = served.link("carol").read_log("acme/2", 0, wait_seconds=0).entries[0]
+    assert read_body(read_entry(first), PolicyEntryBody).inherited == inherited
