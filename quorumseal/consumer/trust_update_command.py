@@ -11,6 +11,7 @@ import os
 import sys
 from argparse import ArgumentParser
 from datetime import UTC, datetime
+from itertools import accumulate
 from typing import Final
 
 from quorumseal.cli.options import AtOption, CommandOptions, add_at_option, at_warnings
@@ -28,7 +29,8 @@ from quorumseal.errors import ExitCode, UserFacingError, exit_code_of, require
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.status_file import VerifiedStatus, check_fresh, merge_statuses
-from quorumseal.kernel.trust_file import TrustFile, read_trust
+from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import format_timestamp
 from quorumseal.record.severity import Severity
 from quorumseal.system.files import replace_file
@@ -44,6 +46,9 @@ revocations in the saved status file.
 
   quorumseal trust update --trust trust.json --status status.json"""
 
+MAX_KEPT_BYTES: Final = 1 << 20
+"""The room for omitted revocations. Without a limit, forged ones could make the trust file unreadable."""
+
 
 class TrustUpdate(Frozen):
     """The trust file before and after an update, and the status that is now saved next to it."""
@@ -51,6 +56,8 @@ class TrustUpdate(Frozen):
     before: TrustFile
     after: TrustFile
     status: VerifiedStatus
+    forgotten: int
+    """The number of omitted revocations for which the trust file has no room."""
 
 
 class Options(CommandOptions, AtOption):
@@ -117,8 +124,9 @@ def update_trust(
     # An omitted revocation must neither be forgotten nor stop the update. If it stopped the update, one
     # forged revocation would keep the consumer on a root of trust whose keys have since been retired.
     known = offered.revocations.union(trust.revocations or (), saved.revocations if saved else ())
-    omitted = (outcome for outcome in known - status.revocations if _is_in_effect(outcome, at))
-    trust = replace(trust, revocations=tuple(sorted(omitted, key=lambda outcome: outcome.commit)) or None)
+    omitted = [outcome for outcome in known - status.revocations if _is_in_effect(outcome, at)]
+    kept = _choose_to_keep(omitted, listed=frozenset(before.revocations or ()))
+    trust = replace(trust, revocations=kept or None)
     updated = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
 
     # A crash between these writes is harmless. The omitted revocations are stored before the file that
@@ -132,17 +140,22 @@ def update_trust(
         replace_file(os.path.realpath(saved_path), data)
     if updated != before or trust.revocations:
         _write_trust(trust_path, updated)
-    return TrustUpdate(before=before, after=updated, status=status)
+    return TrustUpdate(before=before, after=updated, status=status, forgotten=len(omitted) - len(kept))
 
 
 def _is_in_effect(outcome: Outcome, at: datetime) -> bool:
     return outcome.revocation is not None and outcome.revocation.is_active_at(at)
 
 
+def _choose_to_keep(omitted: list[Outcome], *, listed: frozenset[Outcome]) -> tuple[Outcome, ...]:
+    """Return the omitted revocations that fit in the trust file. New ones never displace listed ones."""
+    in_order = sorted(omitted, key=lambda outcome: (outcome not in listed, outcome.commit))
+    totals = accumulate(len(canonical_json(outcome.to_json())) for outcome in in_order)
+    return tuple(outcome for outcome, total in zip(in_order, totals, strict=True) if total <= MAX_KEPT_BYTES)
+
+
 def _write_trust(path: str, trust: TrustFile) -> None:
     data = (json.dumps({"_type": TrustFile.TYPE, **trust.to_json()}, indent=2) + "\n").encode()
-    with explaining(organisation=trust.organisation, document=path, trust=path):
-        read_trust(data)  # Never replace a trust file with one that is too large to be read.
     replace_file(os.path.realpath(path), data)
 
 
@@ -169,7 +182,12 @@ def _choose_status(offered: VerifiedStatus, saved: VerifiedStatus | None, trust:
 
 
 def _describe_omitted(update: TrustUpdate) -> tuple[str, ...]:
-    """Return a warning if the update has moved revocations into the trust file."""
+    """Return a warning if the update has moved revocations into the trust file, or had no room for them."""
+    if update.forgotten:
+        problem = (
+            f"The newest status file omits {update.forgotten} more revocations than your trust file can hold"
+        )
+        return (f"{problem}, and they no longer apply. Notify {update.after.organisation} immediately.",)
     added = set(update.after.revocations or ()).difference(update.before.revocations or ())
     revoked = sorted(f"{lost.product} {lost.version}" for outcome in added if (lost := outcome.revocation))
     if not revoked:

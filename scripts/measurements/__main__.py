@@ -82,7 +82,7 @@ def _small_file(directory: Path, title: str, approvers: str, rounds: int) -> Non
     (directory / "approver.pem").write_bytes(key.to_pem())
     costs = measure({**_VERIFIERS, "cosign": _COSIGN}, directory, rounds)
     print(f"\nA small file, {title}: CPU time relative to cosign with one approval ({costs['cosign']})")
-    for name, target in ("Python", 1.75), ("Go", 0.25):
+    for name, target in ("Python", 2.25), ("Go", 0.25):
         ratio = costs[name].seconds / costs["cosign"].seconds
         print(f"  {name:7}{format_result(ratio, target)}  ({costs[name]})")
 

@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from quorumseal.consumer import trust_update_command
 from quorumseal.frozen import replace
 from quorumseal.kernel.trust_file import read_trust
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
@@ -215,3 +216,24 @@ def test_a_lifted_revocation_does_not_replace_a_later_one_that_was_dropped(downl
     assert (update(downloads, acme.status()), downloads.answer()) == ((0, None), (0, None))
     for status in with_and_without(acme):
         assert (update(downloads, status), downloads.answer()) == ((0, None), (4, "release.revoked"))
+
+
+def test_a_flood_of_revocations_neither_stops_the_update_nor_displaces_a_kept_one(
+    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(trust_update_command, "MAX_KEPT_BYTES", 600)
+    acme, forged = downloads.acme, ExampleOrg()
+    for status in with_and_without(acme):
+        assert update(downloads, status) == (0, None)
+    for version in range(90, 99):
+        forged.release(action="revoke", version=str(version), artifacts=())
+    downloads.put("trust.status.json", forged.status())
+    later = ExampleOrg()
+    later.now = acme.now
+    later.change(root=replace(ROOT, signers=ROOT.signers[:5]))
+    downloads.put("offered.json", later.status())
+    ran = downloads.run("trust update --status offered.json")
+    assert "omits 7 more revocations than your trust file can hold" in ran.text
+    trust = read_trust((downloads.directory / "trust.json").read_bytes())
+    assert trust.root == later.log.governance.root.digest
+    assert "1.0" in {kept.revocation.version for kept in trust.revocations or () if kept.revocation}
