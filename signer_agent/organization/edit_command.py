@@ -205,7 +205,7 @@ def _propose(
 def _propose_new_log(agent: Agent, options: Options) -> None:
     context, before, at = proposals.read_policy_context(agent), options.retire_before, now()
     retired = select_retired(context, before, set(options.keep)) if before else set()
-    origin = f"{context.state.root.organisation}/log/{at:%Y%m%d-%H%M%S}"
+    origin = f"{context.state.root.organisation}/log/{at:%Y%m%d-%H%M%S}-{context.state.size}"
     proposal = draft_new_log(context, retired, origin=origin, at=at)
     check_change(proposal, context, at=at)
     proposals.show_and_sign(agent, proposal, context, since=None, yes=options.yes, as_json=options.json)
