@@ -30,14 +30,13 @@ from quorumseal.rules.statement_checks import read_declaration
 from quorumseal.rules.statement_notes import (
     Extension,
     KeyBlock,
-    Reminder,
-    Report,
+    RequestDeclaration,
     RequestNotes,
     Unreadable,
     request_notes,
 )
 
-_Declaration = TypeVar("_Declaration", Extension, Reminder, Report)
+_Declaration = TypeVar("_Declaration", bound=RequestDeclaration)
 
 
 class EndReason(StrEnum):
@@ -55,10 +54,10 @@ class EndReason(StrEnum):
 
 
 class LoggedDeclaration(Frozen):
-    """A deadline extension, reminder, or incident report, with the time at which it was logged."""
+    """A declaration about a request, with the time at which it was logged."""
 
     at: datetime
-    declaration: Extension | Reminder | Report
+    declaration: RequestDeclaration
 
 
 class Interruption(JsonObject):

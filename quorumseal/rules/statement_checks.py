@@ -23,13 +23,28 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.statement_notes import Declaration, Extension, KeyBlock, Reminder, Report
+from quorumseal.rules.statement_notes import (
+    Declaration,
+    Extension,
+    GoAhead,
+    KeyBlock,
+    Receipt,
+    Reminder,
+    Report,
+)
 
 MAX_REQUEST_BYTES: Final = 256 << 10
 MAX_STATEMENT_BYTES: Final = 4 << 10
 """The size limit for a statement other than a request, excluding the artifacts that an approval repeats."""
 
-_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Reminder, Report, KeyBlock)
+_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (
+    Extension,
+    Reminder,
+    Report,
+    Receipt,
+    GoAhead,
+    KeyBlock,
+)
 
 
 def find_decided_request(payload: bytes) -> str | None:

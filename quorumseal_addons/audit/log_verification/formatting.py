@@ -13,7 +13,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statement_checks import read_statement
-from quorumseal.rules.statement_notes import Extension, Reminder, Report
+from quorumseal.rules.statement_notes import RequestDeclaration
 from quorumseal.terminal.formatting import count_text, names_text
 
 _REASONS: Final = {
@@ -69,7 +69,7 @@ def request_of(statement: Statement) -> str | None:
     """Return the digest of the request that a statement refers to, or None if there is no such request."""
     if isinstance(statement, Request):
         return statement.digest
-    return statement.request if isinstance(statement, Decision | Extension | Reminder | Report) else None
+    return statement.request if isinstance(statement, Decision | RequestDeclaration) else None
 
 
 def find_request(digest: str | None, history: LogHistory) -> Request | None:
