@@ -14,7 +14,7 @@ from typing import Final
 from quorumseal.errors import CoordinatorError, Fact, QuorumsealError, UserFacingError
 from quorumseal.governance.report_types import PolicyError
 from quorumseal.policy_text.errors import explain_policy_error
-from quorumseal.policy_text.status_size import RETIRE_COMMAND, RETIRE_HINT
+from quorumseal.policy_text.status_size import RENEW_HINT, RETIRE_COMMAND, RETIRE_HINT
 from quorumseal.terminal.error_screen import fact_text, fill_row
 
 _SHOW: Final = ("To see its status, run:", "show {release}")
@@ -104,6 +104,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Release an archive or a checksum file instead."),
     ("request.no_room", "The status file is too large to accept another {action} request", *_RETIRE),
     ("request.no_room", "The status file is too large to accept this request", *_RETIRE),
+    ("request.revocation_quota", "The active policy's quota for revocations is used up", RENEW_HINT,
+     "policy edit --renew"),
     ("request.name_character", "{name} contains {character}, which is unsafe in a shell or on a screen",
      *_RENAME),
     ("request.name_character", "{name} contains a character that is unsafe in a shell or on a screen",

@@ -24,6 +24,7 @@ from typing import Final, TypeAlias
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key
 from quorumseal.rules import index_keys
 from quorumseal.rules.cosignatures import VerifiedCosignature, open_cosignature
@@ -165,3 +166,21 @@ def load_policy_context(state: LogState, history: LogHistory, stored_before: Sto
         reported_stolen=state.blocked & reported,
         commit_times=CommitTimes(history, stored_before),
     )
+
+
+def hybrid_keys_of(policy: Policy, root: Root) -> list[Key]:
+    """Return all hybrid keys that a policy or its root lists, including the agent keys."""
+    agents = (agent.key for agent in agent_keys_of(policy))
+    return [key for key in (*policy.keys, *root.keys, *agents) if key.is_hybrid]
+
+
+def reuses_second_key(keys: Iterable[Key], context: PolicyContext) -> bool:
+    """Return whether a second key was listed before, unless it is still the newest one of the same key.
+
+    Revoking a key's ID does not stop its second key from being paired with another key. A thief who has the
+    second key would then need to forge only a classical signature.
+    """
+    adopted = all_policies(context.history)
+    earlier = [key for logged in adopted for key in hybrid_keys_of(logged.policy, logged.root)]
+    newest, used = {key.id: key.mldsa44 for key in earlier}, {key.mldsa44 for key in earlier}
+    return any(key.mldsa44 in used and key.mldsa44 != newest.get(key.id) for key in keys)

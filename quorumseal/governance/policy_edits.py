@@ -15,7 +15,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, field, replace
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_and_release_history import RELEASE_KEY, PolicyContext
+from quorumseal.governance.key_and_release_history import RELEASE_KEY, PolicyContext, reuses_second_key
 from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_checks import check_confirmed_keys
@@ -262,6 +262,10 @@ def _choose(
     An enrollment qualifies if one of the signer's valid signing keys vouches for it. An enrollment by
     invitation qualifies only if the signer is new, is named by ``--add``, or has lost keys. This function
     never guesses between two enrollments, because the coordinator could then decide whose keys are listed.
+
+    An enrollment that reuses a second key is skipped, since it would make the whole proposal unacceptable. So
+    is one that would remove the second key from a listed key, unless the signer is named, because the
+    coordinator could replay it from the time before that key became hybrid.
     """
     own = {key.id for key in old.keys_of(name)} - revoking
     former = {key_id for key_id, (owner, _) in context.owners.items() if owner == name} - context.offline
@@ -272,9 +276,13 @@ def _choose(
     lacks_keys = _has_lost(name, old, revoking) or has_no_signing_key or has_no_agent_key
     allowed = former if is_named else own
     barred = {*revoking, *(key.id for key in old.revoked), *(context.owners.keys() - allowed)}
+    hybrid = {key.id for key in old.keys_of(name) if key.is_hybrid and not is_named}
     candidates: dict[tuple[Key, ...], Enrollment] = {}
     for enrollment in enrollments:
         if enrollment.name != name or enrollment.key is None:
+            continue
+        is_downgrade = any(key.id in hybrid and not key.is_hybrid for key in enrollment.keys)
+        if is_downgrade or reuses_second_key(enrollment.keys, context):
             continue
         key_ids, voucher = {key.id for key in enrollment.keys}, enrollment.voucher
         is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own

@@ -14,7 +14,7 @@ from typing import Final
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_and_release_history import PolicyContext
+from quorumseal.governance.key_and_release_history import PolicyContext, hybrid_keys_of, reuses_second_key
 from quorumseal.governance.key_share_holders import check_holders
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_reader import read_policy_config
@@ -27,7 +27,7 @@ from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_lookup import all_policies, is_planned_log
+from quorumseal.rules.policy_lookup import is_planned_log
 from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_valid_successor
 
@@ -82,30 +82,12 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     for revoked_key in state.policy.revoked_keys:
         if good_until.get(revoked_key.id, len(heads)) > heads.index(revoked_key.good_until):
             raise unsafe("revocation_weakened")
-    _check_second_keys(proposal, context)
+    if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
+        raise unsafe("second_key_reused")
     check_holders(state.root.organisation, state.policy, policy)
     if is_demo(policy) != is_demo(state.policy):
         raise unsafe("demo_changed")
     check_expiry(policy, at)
-
-
-def _check_second_keys(proposal: Proposal, context: PolicyContext) -> None:
-    """Reject a second key that was ever listed, unless it is still the newest second key of the same key.
-
-    Revoking a key's ID does not stop its second key from being paired with another key. A thief who has the
-    second key would then need to forge only a classical signature.
-    """
-    adopted = all_policies(context.history)
-    earlier = [key for logged in adopted for key in _hybrid_keys(logged.policy, logged.root)]
-    newest, used = {key.id: key.mldsa44 for key in earlier}, {key.mldsa44 for key in earlier}
-    for key in _hybrid_keys(proposal.policy, proposal.root or context.state.root):
-        if key.mldsa44 in used and key.mldsa44 != newest.get(key.id):
-            raise unsafe("second_key_reused")
-
-
-def _hybrid_keys(policy: Policy, root: Root) -> list[Key]:
-    agents = (agent.key for agent in agent_keys_of(policy))
-    return [key for key in (*policy.keys, *root.keys, *agents) if key.is_hybrid]
 
 
 def check_sponsored(proposal: Proposal, context: PolicyContext, *, at: datetime) -> None:

@@ -20,7 +20,7 @@ from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.report_types import PolicyError, PolicyNotice, invalid, notice, unsafe
 from quorumseal.kernel.documents import write_payload
-from quorumseal.kernel.entries import heads_of
+from quorumseal.kernel.entries import Entry, heads_of
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.policy_lookup import all_policies
@@ -110,18 +110,28 @@ def check_retirement(proposal: Proposal, context: PolicyContext, *, at: datetime
 def describe_retirement(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Report, for each product, how many releases a checked proposal retires, and name the newest of them.
 
-    Naming the newest keeps a proposer from hiding a current release among thousands of old releases.
+    Naming the newest keeps a proposer from hiding a current release among thousands of old releases. Every
+    older release that is kept is named too, so the report identifies the retired releases exactly.
     """
     history, retired = context.history, _retired_by(proposal, context)
+    inherited = {outcome.commit for outcome in proposal.inherited}
+
+    def versions_of(commits: list[Entry]) -> list[str]:
+        return [load_ceremony(history, entry.ceremony or "").request.version for entry in reversed(commits)]
+
     rules = (rule for logged in all_policies(history) for rule in logged.policy.rules)
     for product in sorted({product for rule in rules for product in rule.products}):
-        commits = (stored.entry for stored in history.find(index_keys.released(product)))
+        commits = [stored.entry for stored in history.find(index_keys.released(product))]
         if entries := [entry for entry in commits if entry.digest in retired]:
-            newest = (load_ceremony(history, entry.ceremony or "") for entry in entries[-MAX_NAMED_RELEASES:])
-            versions = [ceremony.request.version for ceremony in newest][::-1]
+            versions = versions_of(entries[-MAX_NAMED_RELEASES:])
             versions += [f"{older:,} more"] if (older := len(entries) - len(versions)) else []
             yield notice(
                 "releases_retired", product=product, count=len(entries), at=entries[-1].at, versions=versions
             )
+            kept = [entry for entry in commits[: commits.index(entries[-1])] if entry.digest in inherited]
+            if kept:
+                yield notice("older_kept", product=product, versions=versions_of(kept))
+            else:
+                yield notice("no_older_kept", product=product)
     if unknown := retired - context.commits.keys():
         yield notice("unknown_retired", count=len(unknown))

@@ -66,6 +66,8 @@ NOTICE_TEMPLATES: Final = {
     "who check the status file can no longer verify a retired release.",
     "releases_retired": "This retires {count:release_count} of {product}, approved up to {at:time}. "
     "Retired versions, starting with the newest: {versions:and}.",
+    "older_kept": "Of the earlier releases of {product}, only these stay valid: {versions:and}.",
+    "no_older_kept": "No earlier release of {product} stays valid.",
     "unknown_retired": "This retires {count:release_count} from an earlier log. This computer has no record "
     "of what they are.",
     "requests_interrupted": "The new policy interrupts these open requests: {releases:releases}.",

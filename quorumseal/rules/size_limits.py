@@ -30,6 +30,8 @@ MAX_STATUS_BYTES: Final = {
     Action.REVOKE: 7 * MIB,
 }
 """For each action, the size beyond which a request may not enlarge the status file."""
+MAX_REVOCATION_BYTES_PER_POLICY: Final = MIB
+"""Revocations cannot be retired, so without this quota, stolen keys could fill the status file for good."""
 MAX_STATUS_BYTES_FOR_POLICY: Final = 15 * MIB // 2
 MAX_RENEWAL_BYTES: Final = 1024
 """The growth that is allowed at any size, because even a renewal adds a digest to the policy's history."""

@@ -101,6 +101,7 @@ def sign_pending_proposal(
                 for skipped in proposed:  # Raise the error that made a pending proposal unacceptable, if any.
                     _check(skipped, context, options)
                 return False
+            check_change(proposal, context, at=now())
             proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, context, at=now())
     name = agent.settings.name

@@ -2,6 +2,7 @@
 """Enrolling hybrid keys, against an attacker who can forge classical signatures or stole a second key."""
 
 from hashlib import sha256
+from unittest.mock import patch
 
 import pytest
 
@@ -11,7 +12,7 @@ from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.signers import Key
-from quorumseal.rules.proposals import Enrollment
+from quorumseal.rules.proposals import Enrollment, Proposal
 from tests.governance.harness import OrgFromPolicyFile, enrollment, error_of
 from tests.harness.documents import names
 from tests.harness.keys import key
@@ -88,13 +89,43 @@ def test_a_hardware_key_returns_with_a_new_second_key_but_never_with_the_old_one
     org.grant(again, add=add)
     assert keyring_of(org.state.policy).signing["dan"] == (hybrid("dan", "new"), hybrid("dan/spare"))
 
-    restored = org.wish(replace(again, key=hybrid("dan")), add=add)
+    replayed = org.wish(replace(again, key=hybrid("dan")), add=add)
+    assert keyring_of(replayed.policy).signing["dan"] == (hybrid("dan", "new"), hybrid("dan/spare"))
+    restored = drafted_carelessly(org, replace(again, key=hybrid("dan")), add)
     assert "second key that was replaced" in error_of(lambda: check_change(restored, org.memory, at=org.now))
+
+
+def drafted_carelessly(
+    org: OrgFromPolicyFile, enrolled: Enrollment, add: dict[str, frozenset[str]]
+) -> Proposal:
+    """Return the proposal of an administrator whose modified agent lists any second key."""
+    with patch("quorumseal.governance.policy_edits.reuses_second_key", return_value=False):
+        return org.wish(enrolled, add=add)
 
 
 @pytest.mark.parametrize("stolen", ["dan", "dan/witness"])
 def test_signers_refuse_a_second_key_that_belonged_to_another_key(stolen: str) -> None:
     org = upgraded_org()
     org.grant(remove=names("dan"))
-    proposal = org.wish(enrollment("eve", key=hybrid("eve", stolen)), add={"eve": names("security")})
+    proposal = drafted_carelessly(
+        org, enrollment("eve", key=hybrid("eve", stolen)), {"eve": names("security")}
+    )
     assert "belonged to another key" in error_of(lambda: check_change(proposal, org.memory, at=org.now))
+
+
+def test_an_enrollment_that_reuses_a_second_key_does_not_block_other_changes() -> None:
+    org = upgraded_org()
+    proposal = org.wish(dans(hybrid("dan/2", "dan"), hybrid("dan/witness"), hybrid("dan")), renew=True)
+    check_change(proposal, org.memory, at=org.now)
+    assert keyring_of(proposal.policy).keys_of("dan") == UPGRADE.keys
+
+
+def test_a_replayed_enrollment_does_not_remove_a_second_key() -> None:
+    org = upgraded_org()
+    classical = replace(dans(key("dan/spare"), hybrid("dan/witness"), hybrid("dan")), is_spare=True)
+    org.grant(classical)
+    org.grant(replace(classical, key=hybrid("dan/spare")))
+    replayed = org.wish(classical, renew=True, is_unattended=True)
+    assert keyring_of(replayed.policy).signing["dan"] == (hybrid("dan"), hybrid("dan/spare"))
+    intended = org.wish(classical, add={"dan": names("")})
+    assert keyring_of(intended.policy).signing["dan"] == (hybrid("dan"), key("dan/spare"))

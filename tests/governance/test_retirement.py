@@ -119,7 +119,8 @@ def test_the_review_names_the_retired_releases_and_reports_no_change_to_revoked_
     review = review_change(proposal, org.memory, at=org.now)
     assert [change.kind for change in review.differences] == ["log"]
     assert "all other releases and holds (3 in total)" in notice_texts(review.consequences)[0]
-    (warning,) = notice_texts(review.warnings)
+    warning, kept = notice_texts(review.warnings)
+    assert kept == "Of the earlier releases of widget, only these stay valid: 3."
     assert warning.startswith("This retires 3 releases of widget, approved up to 5 Jan 2027")
     assert warning.endswith("4, 2, and 1.")
     assert (review.unknowns, review.invalidated) == ((), ())
@@ -199,5 +200,6 @@ def test_a_later_theft_names_the_right_releases_although_the_log_has_gaps() -> N
 def test_a_long_list_of_retired_releases_is_summarized(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorumseal.governance.retirement.MAX_NAMED_RELEASES", 2)
     org = OldOrg()
-    (warning,) = notice_texts(review_change(org.retiring(), org.memory, at=org.now).warnings)
+    warning, kept = notice_texts(review_change(org.retiring(), org.memory, at=org.now).warnings)
+    assert kept == "No earlier release of widget stays valid."
     assert warning.endswith("starting with the newest: 4, 3, and 2 more.")

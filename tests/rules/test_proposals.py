@@ -48,6 +48,7 @@ def agent(label: str) -> dict[str, Any]:
         ("- agent code", "agent code", OK),
         ("erin agent erin", "erin agent", OK),
         ("erin/phone - code", "erin/phone code", OK),
+        ("erin/hybrid/phone - code", "erin/hybrid/phone code", "enrollment.signature"),
         ("erin - code", "erin code", "enrollment.signature"),
         ("alice agent code", "agent code", "enrollment.signature"),
         ("alice agent code", "thief agent code", "enrollment.signature"),

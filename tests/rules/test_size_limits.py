@@ -10,6 +10,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.status_file import open_status
+from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.proofs.signatures import authenticators, mldsa44
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_VALUES, canonical_json
@@ -56,6 +57,23 @@ def test_the_commit_that_takes_the_last_room_ends_the_open_releases_but_not_a_re
     assert org.ceremony_state_of(waiting).ending is EndReason.NO_ROOM
     assert approves(org, waiting, "alice") == "ceremony.no_room"
     assert org.ceremony_state_of(org.approve(revocation)).is_committed
+
+
+def test_revocations_have_a_quota_that_only_a_new_policy_restores() -> None:
+    org = InMemoryOrg()
+    for version in "123":
+        org.release(version)
+    size = request_bytes(org.draft("rita", "revoke", "1"))
+    org.state = replace(org.state, revocation_bytes=MIB - size)
+    waiting = org.submit_request(action="revoke", version="2")
+    org.release("1", "revoke")
+    assert org.ceremony_state_of(waiting).ending is EndReason.NO_ROOM
+    assert read_snapshot(write_snapshot(org.state), org.store).revocation_bytes == MIB
+    assert asks(org, "rita", "revoke", "3") == "request.revocation_quota"
+    assert getattr(find_size_warning(org.state), "code", None) == "status.revocations_refused"
+    assert asks(org, "rita", "hold", "3") == OK
+    org.change(expires=org.now + 400 * DAY)
+    assert (find_size_warning(org.state), asks(org, "rita", "revoke", "3")) == (None, OK)
 
 
 def test_the_running_total_matches_the_outcomes_also_after_a_new_log_and_an_upgrade() -> None:
