@@ -239,9 +239,24 @@ def _compare_release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 def _compare_settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
     was, now = settings_of(old), settings_of(new)
     if isinstance(was, PolicySettings) and isinstance(now, PolicySettings):
+        yield from _compare_targets(was, now)
         yield from (*_compare_holders(old, new), *_compare_simple_settings(was, now), *_compare_ci(old, new))
     elif old.notes != new.notes:
         yield change("settings_unreadable", "settings", weakens=True)
+
+
+def _compare_targets(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
+    """Compare the targets. Every change is marked, because it alters what an approval causes or covers."""
+    before, after = ({target.name: target for target in settings.targets or ()} for settings in (was, now))
+    for name in sorted(before.keys() | after.keys()):
+        if name not in after:
+            yield change("target_removed", name, old=before[name], weakens=True)
+        elif name not in before:
+            yield change("target_added", name, new=after[name], weakens=True)
+        else:
+            yield from _changed("target", before[name], after[name], weakens=True, about=name)
+    for name in sorted(was.publishers - now.publishers):
+        yield change("publisher_removed", name)
 
 
 def _compare_holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:

@@ -145,9 +145,15 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
     accounts = tuple(
         account for account in config.settings.accounts or () if account.name not in options.remove
     )
+    targets = tuple(
+        replace(target, publisher=None, manual=None, break_glass=None)
+        if target.publisher in options.remove
+        else target
+        for target in config.settings.targets or ()
+    )
     return replace(
         config,
-        settings=replace(config.settings, accounts=accounts or None),
+        settings=replace(config.settings, accounts=accounts or None, targets=targets or None),
         people=people,
         machines=machines,
         without_keys=config.without_keys - options.remove,

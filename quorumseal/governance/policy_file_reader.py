@@ -26,13 +26,13 @@ from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_duration
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.policy_settings import PolicySettings, Target
 from quorumseal.toml_settings import parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20
 _TOP_LEVEL_KEYS: Final = (
     *("organization", "people", "machines", "without_keys", "rule", "root", "witnesses", "release_key"),
-    *("demo", "expires", "settings", "sources", "jobs", "accounts", "calendar"),
+    *("demo", "expires", "settings", "sources", "jobs", "accounts", "targets", "calendar"),
 )
 _RULE_KEYS: Final = "action", "products", "requesters", "requester_counts", "quorum", "checks", "veto"
 _Read = TypeVar("_Read")
@@ -198,6 +198,9 @@ def _read_settings(document: FieldReader) -> PolicySettings:
         signed["jobs"] = jobs
     if accounts := _read_accounts(_table(document, "accounts")):
         signed["accounts"] = accounts
+    targets = _table(document, "targets")
+    if names := sorted(_keys(targets)):
+        signed["targets"] = [_read_target(name, targets.object(name)).to_json() for name in names]
     calendar = _table(document, "calendar")
     given = {name: calendar.value(name) for name in calendar.names()}
     calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
@@ -217,6 +220,14 @@ def _read_jobs(table: FieldReader) -> list[JsonValue]:
         {"product": product, "forge": job.text("provider"), **{name: job.text(name) for name in names}}
         for product, job in jobs.items()
     ]
+
+
+def _read_target(name: str, fields: FieldReader) -> Target:
+    fields.require_known("product", "files", "location", "publisher", "manual", "break_glass")
+    given = {setting: fields.value(setting) for setting in fields.names()}
+    target = Target.read(FieldReader({**given, "name": name}, fields.where))
+    # A setting that is false is omitted, so that each target has only one signed form.
+    return replace(target, manual=target.manual or None, break_glass=target.break_glass or None)
 
 
 def _read_accounts(table: FieldReader) -> list[JsonValue]:

@@ -13,7 +13,7 @@ from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import write_duration
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.policy_settings import PolicySettings, Target
 
 _FILE: Final = """\
 # This file defines who may request and approve releases. It does not contain
@@ -94,6 +94,16 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # [accounts."github.com"]
 # alice = "583231"
 {jobs}
+# A target says which files of a product go where. If it has a publisher, then
+# approving a release also publishes it. Targets are public, like this policy.
+# [targets.widget-pypi]
+# product = "widget"
+# files = ["widget-{{version}}-*.whl", "widget-{{version}}.tar.gz"]
+# location = "pypi:widget"  # Optional. Approvers see it when they sign.
+# publisher = "publisher"   # Optional. A machine with the role "publishers".
+# manual = false            # If true, wait for "quorumseal publish".
+# break_glass = false       # If true, also deliver break-glass releases.
+{targets}
 # The business hours that are used to calculate deadlines. Write the time zone
 # like "Europe/Berlin", and holidays like "2027-01-01".
 [calendar]
@@ -130,6 +140,7 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         report_within=_toml(write_duration(settings.report_within)),
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
+        targets="".join(map(_target_table, settings.targets or ())),
         calendar=_lines(settings.calendar.to_json().items()),
     )
 
@@ -159,6 +170,11 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
         yield _lines(("provider" if name == "forge" else name, value) for name, value in signed.items())
     for host, accounts in groupby(settings.accounts or (), key=lambda account: account.host):
         yield f"[accounts.{_toml(host)}]\n{_lines((account.name, account.number) for account in accounts)}"
+
+
+def _target_table(target: Target) -> str:
+    settings = (pair for pair in target.to_json().items() if pair[0] != "name")
+    return f"\n[targets.{_key(target.name)}]\n{_lines(settings)}"
 
 
 def _expires(at: datetime | None) -> str:

@@ -18,6 +18,7 @@ from quorumseal.governance.report_types import invalid, unworkable
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer
+from quorumseal.rules.policy_settings import PUBLISHERS
 
 
 def can_reach_quorum(rule: Rule, signers: Iterable[Signer]) -> bool:
@@ -101,6 +102,26 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
         raise invalid("offline_key_in_first_policy")
     _check_release_keys(config, is_first_policy=is_first_policy)
     _check_jobs(config)
+    _check_targets(config)
+
+
+def _check_targets(config: PolicyConfig) -> None:
+    """Check that each target belongs to a product, and that its publisher can do nothing except deliver.
+
+    A publisher has registry credentials and runs commands on untrusted files, so an intruder there must not
+    also gain a say in what is approved. The machine signer of a CI job can request releases, so this rule
+    also keeps the coordinator, which has that signer's key, from being a publisher.
+    """
+    released = {product for rule in rules_for(Action.RELEASE, config.rules) for product in rule.products}
+    barred = {role for rule in config.rules for role in (*rule.requesters, *rule.veto)}
+    barred |= {requirement.role for rule in config.rules for requirement in rule.quorum}
+    for target in config.settings.targets or ():
+        _check_known(f"[targets.{target.name}]", [target.product], released, "product")
+    for name in sorted(config.settings.publishers):
+        if PUBLISHERS not in config.machines.get(name, ()):
+            raise invalid("not_a_publisher", name=name)
+        if extra_roles := config.machines[name] & barred:
+            raise invalid("publisher_too_powerful", name=name, role=min(extra_roles))
 
 
 def _check_jobs(config: PolicyConfig) -> None:

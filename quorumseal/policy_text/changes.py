@@ -54,6 +54,11 @@ CHANGE_TEMPLATES: Final = {
     "break_glass_per_quarter": "Change the limit on break-glass releases from {old} to {new} per quarter.",
     "sources": "Change the required source repositories. New: {new:sources}. Old: {old:sources}.",
     "demo": "Change demo mode from {old:on_off} to {new:on_off}.",
+    "target_added": "Add the target {about}. {new:target}",
+    "target": "Change the target {about}. New target: {new:target} Old target: {old:target}",
+    "target_removed": "Remove the target {about}. Old target: {old:target}",
+    "publisher_removed": "Stop using {about} as a publisher. Also stop its agent and revoke its registry "
+    "credentials, because a policy cannot do that.",
     "ci_added": "Add a trusted CI {about}: {new:ci}.",
     "ci_removed": "Remove a trusted CI {about}. Previously: {old:ci}.",
     "token_not_required": "Stop requiring a CI token for {about}, although the coordinator has its key.",

@@ -17,7 +17,13 @@ from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
 from quorumseal.rules.log_state import LogState
-from quorumseal.rules.policy_settings import CiAccount, KeyShareHolders, SourceRepository, TrustedCiJob
+from quorumseal.rules.policy_settings import (
+    CiAccount,
+    KeyShareHolders,
+    SourceRepository,
+    Target,
+    TrustedCiJob,
+)
 from quorumseal.terminal.error_screen import describe_settings_error
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text, duration_text, time_text
@@ -213,6 +219,17 @@ def ci_text(item: TrustedCiJob | CiAccount) -> str:
     )
 
 
+def target_text(target: Target) -> str:
+    """Describe every field of a target in complete sentences, except for its name."""
+    files = f"{all_of(target.files)} of {target.product}"
+    place = f" to {target.location}" if target.location else ""
+    if target.publisher is None:
+        return f"No publisher delivers {files}{place}."
+    when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
+    emergencies = " This includes break-glass releases." if target.break_glass else ""
+    return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}"
+
+
 def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:
     descriptions = {
         key_text(key) + "".join(f" (agent {fingerprint(agent)})" for agent in rest)
@@ -252,6 +269,7 @@ _FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "quorums": lambda quorums: all_of(map(_quorum_purpose, quorums), "or"),
     "sources": lambda sources: all_of(map(source_text, sources)) if sources else "none",
     "ci": ci_text,
+    "target": target_text,
 }
 """The formats that a template can select after a colon, as in ``{names:or}`` or ``{key:fingerprint}``."""
 

@@ -102,6 +102,8 @@ def _describe_rules(policy: Policy) -> Iterator[Line]:
 
 
 def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
+    for target in settings.targets or ():
+        yield "Target", f"{target.name}: {formatting.target_text(target)}"
     hours, extensions = (
         formatting.calendar_text(settings.calendar),
         count_text(settings.max_extensions, "extension"),

@@ -23,6 +23,13 @@ from tests.harness.fork_server import ForkedProcess, can_fork
 THREE: Final = {"alice": "engineering", "bob": "security", "carol": "release"}
 OPERATOR: Final = "operator"
 MAX_COMMAND_SECONDS: Final = 300
+TARGET: Final = """\
+[targets.widget-pypi]
+product = "widget"
+location = "pypi:widget"
+files = ["widget-{version}.tar.gz"]
+publisher = "publisher"
+"""
 
 
 @dataclass(frozen=True)
@@ -141,6 +148,22 @@ class ProcessOrg:
             "consumer", self.computer(next(iter(invited["invitations"]))) / ".quorumseal" / "trust.json"
         )
         return self
+
+    def add_publisher(self, targets: str = TARGET, name: str = "publisher", by: str = "alice bob") -> None:
+        """Have a machine signer join as a publisher, and add ``targets`` to the text of the policy file.
+
+        The administrators in ``by`` sign the change. The publisher's agent is not started. Its settings are
+        in ``self.computer(name) / ".quorumseal/agent.toml"``.
+        """
+        proposer, *others = by.split()
+        invitation = self.run(OPERATOR, f"coordinator invite {name} --json").json["invitation"]
+        joined = self.run(name, f"join {invitation} --new-key --no-passphrase --no-at-login --yes --json")
+        policy = self.run(proposer, "policy show --toml").out
+        (self.computer(proposer) / "policy.toml").write_text(f"{policy}\n{targets}")
+        adding = f"--add {name}=publishers --machine --key {joined.json['key']}"
+        self.run(proposer, f"policy edit policy.toml {adding} --yes")
+        for administrator in others:
+            self.sign_proposal(administrator)
 
     def allow_registry(self, host: str, *machines: str) -> None:
         """Allow the agents on these computers to contact a container registry."""
