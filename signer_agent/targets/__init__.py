@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The target commands that Quorumseal ships, which a publisher runs to deliver an approved release.
+
+``quorumseal-target KIND ARGUMENT...`` runs the script ``to_KIND.sh`` or ``to_KIND.py`` of this directory. To
+add a kind of target, add such a script. The scripts decide nothing about approval: the publisher has already
+checked the release and its files. Every script keeps the same promises:
+
+* It is idempotent, because a publisher can crash after an upload and then run the script again.
+* It exits with 0 only if the target has the approved bytes. An existing file with other bytes is a failure.
+* It exits with 65 only if it changed nothing, because a refused release is never withdrawn.
+* It takes credentials from the upload tool's own configuration, and never from its arguments.
+
+Shell scripts start by reading ``common.sh``. The variable ``QUORUMSEAL_PYTHON`` names the Python that
+Quorumseal is installed in.
+"""

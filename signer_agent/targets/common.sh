@@ -1,0 +1,33 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: Apache-2.0
+# Every target script reads this file first. It provides the temporary directory $scratch, and the functions
+# below.
+set -euo pipefail
+
+scratch=$(mktemp -d)
+refused=
+
+# Exit code 65 promises that nothing changed. A tool that happens to exit with 65 must not make that promise.
+finish() {
+    local code=$?
+    rm -rf "$scratch"
+    if [ "$code" = 65 ] && [ -z "$refused" ]; then exit 1; fi
+}
+trap finish EXIT
+
+fail() { # MESSAGE...: Reports a failure after which the publisher tries again.
+    echo "Failed: $*" >&2
+    exit 1
+}
+
+refuse() { # MESSAGE...: Reports that a retry cannot help. Call this only before anything has changed.
+    echo "Refused: $* Nothing was changed." >&2
+    refused=yes
+    exit 65
+}
+
+check_distinct_names() { # FILE...: Refuses files from different directories that have the same base name.
+    local twice
+    twice=$(printf '%s\n' "${@##*/}" | LC_ALL=C sort | LC_ALL=C uniq -d)
+    [ -z "$twice" ] || refuse "Several files are named $twice. Narrow the target's files in the policy."
+}

@@ -1,0 +1,55 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: Apache-2.0
+# Delivers a release to DIR/PRODUCT/VERSION, with its bundle beside the files. A web server can serve DIR.
+#
+# The release is prepared under a hidden name and then renamed, so readers see all of its files or none.
+# shellcheck source-path=SCRIPTDIR
+. "${0%/*}/common.sh"
+
+withdraw=
+if [ "${1:-}" = --withdraw ]; then withdraw=yes && shift; fi
+[[ ${1:-} = /* && ($# -gt 1 || -n $withdraw) ]] ||
+    fail "Usage: quorumseal-target directory [--withdraw] /ABSOLUTE/DIR FILE..."
+# If a file system is not mounted, creating the directory would report a delivery that nobody can download.
+[ -d "$1" ] || fail "The directory $1 does not exist. Create it, or mount its file system."
+product=$1/$QUORUMSEAL_PRODUCT
+release=$product/$QUORUMSEAL_VERSION
+# The name is fixed, so that a retry or a withdrawal removes what a crash left behind.
+draft=$product/.$QUORUMSEAL_VERSION.draft
+bundle=$QUORUMSEAL_PRODUCT@$QUORUMSEAL_VERSION.quorumseal.json
+shift
+
+umask 022
+rm -rf "$draft"
+trap 'rm -rf "$draft"' ERR
+
+if [ -n "$withdraw" ]; then
+    if [ -e "$release" ]; then
+        [ -f "$release/$bundle" ] ||
+            refuse "$release has no bundle, so the publisher did not write it. Check it, and remove it by hand."
+        mv -T "$release" "$draft"
+        rm -rf "$draft"
+        sync "$product"
+    fi
+    echo "Removed $release."
+    exit
+fi
+
+check_distinct_names "$@" "$bundle"
+if [ -e "$release" ] || [ -L "$release" ]; then
+    ln -s -t "$scratch" -- "$@"
+    diff -q --exclude="$bundle" "$scratch" "$release" >&2 ||
+        refuse "$release already exists with other files. Find out who wrote it."
+    # The files are the approved ones, but their bundle may be missing or belong to an earlier request.
+    install -m 644 "$QUORUMSEAL_BUNDLE" "$draft"
+    sync "$draft"
+    mv -T "$draft" "$release/$bundle"
+else
+    mkdir -p "$draft"
+    install -m 644 -t "$draft" -- "$@"
+    install -m 644 "$QUORUMSEAL_BUNDLE" "$draft/$bundle"
+    sync "$draft"/* "$draft"
+    mv -T "$draft" "$release" # This fails if another writer has put files there in the meantime.
+fi
+sync "$release" "$product"
+echo "Delivered to $release."
