@@ -47,6 +47,9 @@ Only ``state_machine`` creates entries. A typical release passes through it in f
 4. Witnesses cosign the log. Once enough of them have, ``bundle_builder`` builds the release's bundle and the
    status file from the log alone. From then on, ``release_validity`` tells whether the release is valid.
 
+If the product has targets, a publisher then delivers the release. ``receipts`` admits the declarations about
+that, and ``delivery`` derives from them what has been delivered and what is due.
+
 A policy change takes a different path. ``proposals`` collects the signatures of the policy administrators
 outside the log, and the fully signed policy becomes one entry. A policy entry ends every open ceremony, and
 ``approval_renewal`` defines how the interrupted requests and their approvals can be carried over to the new

@@ -1,0 +1,320 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Determines from the log where a release has been delivered, and what its publishers have to do next.
+
+A delivery to a registry cannot be undone, so the conditions here are stricter than those of ``verify``. The
+main attack is a coordinator that hides a revocation from the publisher. The publisher cannot notice a missing
+entry, so it delivers only within two hours after a person approved the release or signed a go-ahead.
+
+The publisher keeps no state of its own. It signs a receipt before and after each attempt, and asks
+``deliveries_of`` what is due. Every screen calls the same function, so it shows what the publisher will do.
+
+One version can have several approved requests. Requests for the same files, such as a break-glass release and
+its ratification, share one delivery: all of their receipts count, and the newest request decides whether the
+files may be delivered. A version that was revoked and released with other files has a separate delivery.
+"""
+
+import re
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime, timedelta
+from enum import StrEnum
+from functools import partial
+from itertools import pairwise, takewhile
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Request, Statement
+from quorumseal.kernel.tally import count
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, newest_releases
+from quorumseal.rules.file_names import check_artifact_names
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_settings import Target, is_demo, settings_of
+from quorumseal.rules.receipts import MAX_ATTEMPTS, MAX_REQUEST_AGE, people_who_may_publish, published_targets
+from quorumseal.rules.release_validity import Validity, validity_of
+from quorumseal.rules.statement_checks import open_declaration
+from quorumseal.rules.statement_notes import DeliveryOutcome, GoAhead, Receipt
+
+MAX_SIGNATURE_AGE: Final = timedelta(hours=2)
+"""How long a person's approval or go-ahead allows a delivery to start."""
+MAX_COMMAND_TIME: Final = timedelta(minutes=30)
+RETRY_DELAY: Final = timedelta(minutes=5)
+
+
+class DeliveryState(StrEnum):
+    """The state of a release at one target."""
+
+    PENDING = "pending"
+    """The publisher will deliver the release without further action by anybody."""
+    DELIVERING = "delivering"
+    DELIVERED = "delivered"
+    FAILED = "failed"
+    """The last attempt failed, and the publisher will try again."""
+    REFUSED = "refused"
+    """The last attempt was refused and changed nothing. The publisher tries again only after a go-ahead."""
+    NEEDS_PUBLISH = "needs-publish"
+    PAUSED = "paused"
+    """Something prevents the delivery, and a go-ahead would not help."""
+    SKIPPED = "skipped"
+    """Nobody expects the release at this target, or expects it any longer."""
+    WITHDRAWING = "withdrawing"
+    """The release is revoked and may be at the target, and the publisher has not reported on that yet."""
+    WITHDRAWN = "withdrawn"
+    NOT_WITHDRAWN = "not-withdrawn"
+
+
+class DeliveryReason(StrEnum):
+    """Why a release has not been delivered. ``REASONS`` gives the resulting state and an explanation."""
+
+    REVOKED = "revoked"
+    TOO_OLD = "too-old"
+    BREAK_GLASS = "break-glass"
+    NO_FILES = "no-files"
+    NEW_TARGET = "new-target"
+    HELD = "held"
+    INVALID = "invalid"
+    BLOCKED_KEY = "blocked-key"
+    STOP_REQUESTED = "stop-requested"
+    POLICY_EXPIRED = "policy-expired"
+    DEMO = "demo"
+    FILE_NAMES = "file-names"
+    WITNESS = "witness"
+    REFUSED = "refused"
+    ATTEMPTS = "attempts"
+    MANUAL = "manual"
+    POLICY_CHANGED = "policy-changed"
+    WINDOW = "window"
+
+
+REASONS: Final = {
+    DeliveryReason.REVOKED: (DeliveryState.SKIPPED, "the release was revoked"),
+    DeliveryReason.TOO_OLD: (DeliveryState.SKIPPED, "the request is more than 30 days old"),
+    DeliveryReason.BREAK_GLASS: (DeliveryState.SKIPPED, "the target does not accept break-glass releases"),
+    DeliveryReason.NO_FILES: (DeliveryState.SKIPPED, "the release lacks a file that the target requires"),
+    DeliveryReason.NEW_TARGET: (DeliveryState.SKIPPED, "the target was added after the approval"),
+    DeliveryReason.HELD: (DeliveryState.PAUSED, "the release is on hold"),
+    DeliveryReason.INVALID: (DeliveryState.PAUSED, "the release is no longer valid"),
+    DeliveryReason.BLOCKED_KEY: (DeliveryState.PAUSED, "the release depends on a blocked key"),
+    DeliveryReason.STOP_REQUESTED: (DeliveryState.PAUSED, "a request to hold or revoke the release is open"),
+    DeliveryReason.POLICY_EXPIRED: (DeliveryState.PAUSED, "the policy has expired"),
+    DeliveryReason.DEMO: (DeliveryState.PAUSED, "a demo organization delivers nothing"),
+    DeliveryReason.FILE_NAMES: (DeliveryState.PAUSED, "the release has a file name that is not allowed"),
+    DeliveryReason.WITNESS: (DeliveryState.PENDING, "the release is waiting for a witness"),
+    DeliveryReason.REFUSED: (DeliveryState.REFUSED, "the publisher refused the last attempt"),
+    DeliveryReason.ATTEMPTS: (DeliveryState.NEEDS_PUBLISH, "three attempts failed"),
+    DeliveryReason.MANUAL: (DeliveryState.NEEDS_PUBLISH, "the target is manual"),
+    DeliveryReason.POLICY_CHANGED: (DeliveryState.NEEDS_PUBLISH, "the policy changed after the approval"),
+    DeliveryReason.WINDOW: (DeliveryState.NEEDS_PUBLISH, "the last approval is more than two hours old"),
+}
+"""The state that each reason causes, and a clause that can follow the word "because"."""
+
+
+class Delivery(Frozen, kw_only=True):
+    """The state of a release's files at one target."""
+
+    target: Target
+    state: DeliveryState
+    at: datetime
+    """The date of the latest receipt, or the time of the approval if there is no receipt."""
+    reason: DeliveryReason | None = None
+    due: datetime | None = None
+    """When the publisher may make its next attempt to deliver or withdraw, or None if it may not.
+
+    A publisher that has no ``withdraw`` command does not repeat a withdrawal, although another one is due.
+    """
+
+
+def deliveries_of(
+    ceremony: CeremonyState, state: LogState, history: LogHistory, *, at: datetime
+) -> tuple[Delivery, ...]:
+    """Return a release's state at each target that has a publisher under the active policy.
+
+    The result is empty unless the ceremony is an approved regular or break-glass release.
+    """
+    request = ceremony.request
+    targets = published_targets(state.settings, request.product)
+    if not (targets and ceremony.is_committed and request.action.releases):
+        return ()
+    approved = find_ceremonies(history, index_keys.released(request.product, request.version))
+    same = [other for other in approved if {*other.request.artifacts} == {*request.artifacts}]
+    newest, later = same[-1], approved[approved.index(same[-1]) + 1 :]
+    validity = validity_of(newest, state, history, at=at).condition
+
+    def delivery_to(target: Target) -> Delivery:
+        receipts = _receipts(same, target)
+        outcomes = [receipt.outcome for receipt in receipts]
+        last, last_at = (
+            (outcomes[-1], receipts[-1].signed_at) if receipts else (None, newest.chain[-1].entry.at)
+        )
+        result = partial(Delivery, target=target, at=last_at)
+        if validity is Validity.REVOKED and last is DeliveryOutcome.WITHDRAWN:
+            return result(state=DeliveryState.WITHDRAWN)
+        if validity is Validity.REVOKED and _may_be_at_target(outcomes):
+            failures = len([*takewhile(DeliveryOutcome.NOT_WITHDRAWN.__eq__, reversed(outcomes))])
+            # Once the version's replacement may be at the target, a withdrawal could remove the replacement.
+            if failures >= MAX_ATTEMPTS or _receipts(later, target):
+                return result(state=DeliveryState.NOT_WITHDRAWN)
+            if failures:
+                return result(state=DeliveryState.NOT_WITHDRAWN, due=last_at + RETRY_DELAY)
+            return result(state=DeliveryState.WITHDRAWING, due=at)
+        if last is DeliveryOutcome.DELIVERED:
+            return result(state=DeliveryState.DELIVERED)
+        if last is DeliveryOutcome.STARTED and at < last_at + MAX_COMMAND_TIME + RETRY_DELAY:
+            return result(state=DeliveryState.DELIVERING)
+        recent = _outcomes_since_go_ahead(newest, target)
+        if reason := find_obstacle(newest, target, state, history, at=at, earlier=recent):
+            return result(state=REASONS[reason][0], reason=reason)
+        if recent:
+            return result(state=DeliveryState.FAILED, due=last_at + RETRY_DELAY)
+        return result(state=DeliveryState.PENDING, due=at)
+
+    return tuple(map(delivery_to, targets))
+
+
+def find_obstacle(
+    ceremony: CeremonyState,
+    target: Target,
+    state: LogState,
+    history: LogHistory,
+    *,
+    at: datetime,
+    earlier: Sequence[DeliveryOutcome] = (),
+) -> DeliveryReason | None:
+    """Return the most important reason why an approved release may not be delivered now, if there is one.
+
+    Args:
+        ceremony: An approved regular or break-glass release.
+        target: One of the product's targets in the active policy.
+        state: The current state of the log.
+        history: The entries of the log.
+        at: The current time.
+        earlier: The outcomes that count against the limit on attempts.
+    """
+    request, validity = ceremony.request, validity_of(ceremony, state, history, at=at).condition
+    signed_at = max(_signature_times(ceremony, target, state, history, at), default=None)
+    approved_for = {other.name for other in published_targets(settings_of(ceremony.policy), request.product)}
+    # An attempt that fails while it downloads the files has no "started" receipt.
+    attempts = earlier.count(DeliveryOutcome.STARTED) + sum(
+        outcome is DeliveryOutcome.FAILED and previous is not DeliveryOutcome.STARTED
+        for previous, outcome in pairwise((None, *earlier))
+    )
+    usable = (Validity.GOOD, Validity.PROVISIONAL, Validity.AWAITS_WITNESS)
+    applies = {
+        DeliveryReason.REVOKED: validity is Validity.REVOKED,
+        DeliveryReason.TOO_OLD: at > request.signed_at + MAX_REQUEST_AGE,
+        DeliveryReason.BREAK_GLASS: request.action.is_temporary and not target.break_glass,
+        DeliveryReason.NO_FILES: not all(target.matches(request).values()),
+        DeliveryReason.NEW_TARGET: target.name not in approved_for and not ceremony.declarations(GoAhead),
+        DeliveryReason.HELD: validity is Validity.HELD,
+        DeliveryReason.INVALID: validity not in usable,
+        # The quorum is counted under the request's own policy. Otherwise, a routine key rotation would leave
+        # a release that can be neither delivered nor requested again.
+        DeliveryReason.BLOCKED_KEY: not count(ceremony.ceremony, ceremony.policy, state.blocked).is_approved,
+        DeliveryReason.STOP_REQUESTED: any(
+            _stops(other.request, request) for other in state.open_ceremonies.values()
+        ),
+        DeliveryReason.POLICY_EXPIRED: at >= state.policy.expires,
+        DeliveryReason.DEMO: is_demo(state.policy),
+        DeliveryReason.FILE_NAMES: not _has_allowed_names(request),
+        DeliveryReason.WITNESS: validity is Validity.AWAITS_WITNESS,
+        DeliveryReason.REFUSED: DeliveryOutcome.REFUSED in earlier,
+        DeliveryReason.ATTEMPTS: attempts >= MAX_ATTEMPTS,
+        DeliveryReason.MANUAL: signed_at is None and bool(target.manual),
+        DeliveryReason.POLICY_CHANGED: signed_at is None and request.policy != state.policy.digest,
+        DeliveryReason.WINDOW: signed_at is None or at > signed_at + MAX_SIGNATURE_AGE,
+    }
+    return next((reason for reason in DeliveryReason if applies[reason]), None)
+
+
+def is_latest(
+    request: Request, target: Target, state: LogState, history: LogHistory, *, at: datetime
+) -> bool:
+    """Return whether a version is numeric, and no higher version that is not revoked was delivered."""
+    own = _version_numbers(request.version)
+    versions = (version for _, _, version in newest_releases(history, sys.maxsize, product=request.product))
+    return bool(own) and not any(
+        (delivery.target, delivery.state) == (target, DeliveryState.DELIVERED)
+        for version in versions
+        if _version_numbers(version) > own
+        for higher in find_ceremonies(history, index_keys.released(request.product, version))
+        for delivery in deliveries_of(higher, state, history, at=at)
+    )
+
+
+def _version_numbers(version: str) -> tuple[int, ...]:
+    return tuple(map(int, version.split("."))) if re.fullmatch(r"[0-9]+(\.[0-9]+)*", version) else ()
+
+
+def _receipts(ceremonies: Iterable[CeremonyState], target: Target) -> list[Receipt]:
+    """Return a target's receipts in the order of their signed dates, which a coordinator cannot alter."""
+    receipts = (receipt for ceremony in ceremonies for receipt in ceremony.declarations(Receipt))
+    return sorted((own for own in receipts if own.target == target.name), key=lambda own: own.signed_at)
+
+
+def _may_be_at_target(outcomes: Sequence[DeliveryOutcome]) -> bool:
+    """Return whether any attempt started and was not refused. A failed attempt may have uploaded files."""
+    return DeliveryOutcome.DELIVERED in outcomes or any(
+        outcome is DeliveryOutcome.STARTED and following is not DeliveryOutcome.REFUSED
+        for outcome, following in pairwise((*outcomes, None))
+    )
+
+
+def _outcomes_since_go_ahead(ceremony: CeremonyState, target: Target) -> list[DeliveryOutcome]:
+    """Return the outcomes since the last go-ahead, in log order because the signers' clocks may differ."""
+    outcomes: list[DeliveryOutcome] = []
+    for declaration in (logged.declaration for logged in ceremony.declared):
+        if isinstance(declaration, GoAhead):
+            outcomes = []
+        elif isinstance(declaration, Receipt) and declaration.target == target.name:
+            outcomes.append(declaration.outcome)
+    return outcomes
+
+
+def _signature_times(
+    ceremony: CeremonyState, target: Target, state: LogState, history: LogHistory, at: datetime
+) -> Iterator[datetime]:
+    """Yield the dates of the approvals and go-aheads that can allow a delivery under the active policy.
+
+    The format lets a coordinator log an approval with any date. A date in the future is ignored, so that it
+    neither allows a delivery nor hides an honest approval.
+    """
+    policy = state.policy
+    people = people_who_may_publish(ceremony.request, policy)
+    signatures: list[tuple[Statement, Key]] = []
+    if ceremony.request.policy == policy.digest and not target.manual:
+        signatures += [(signed.decision, signed.key) for signed in ceremony.decisions]
+    for go_ahead in ceremony.declarations(GoAhead):
+        if go_ahead.policy == policy.digest:
+            (stored,) = history.find(index_keys.statement(go_ahead.digest))
+            signatures.append(open_declaration(read_body(stored.entry, Envelope), policy))
+    for statement, key in signatures:
+        is_trusted = statement.signer in people and key.id not in state.blocked
+        if (
+            isinstance(statement, Approval | GoAhead)
+            and is_trusted
+            and statement.signed_at <= at + MAX_CLOCK_SKEW
+        ):
+            yield statement.signed_at
+
+
+def _stops(other: Request, release: Request) -> bool:
+    """Return whether a request would hold or revoke a release, by its version or by one of its files."""
+    if other.action.releases or other.product != release.product:
+        return False
+    hashes = {artifact.digest.sha256 for artifact in release.artifacts}
+    return other.version == release.version or any(named.digest.sha256 in hashes for named in other.artifacts)
+
+
+def _has_allowed_names(request: Request) -> bool:
+    """Repeat the coordinator's check of the file names, which a hostile coordinator can skip."""
+    try:
+        check_artifact_names(request.artifacts)
+    except QuorumsealError:
+        return False
+    return True

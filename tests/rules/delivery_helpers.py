@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An in-memory organization in which ``pub`` delivers to the target ``index``, and ``deployer`` to ``site``."""
+
+from datetime import timedelta
+from typing import Any, Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.rules.delivery import Delivery, deliveries_of
+from quorumseal.rules.log_state import revocations_of
+from quorumseal.rules.policy_settings import AgentKey, Target
+from quorumseal.rules.statement_notes import DeliveryOutcome, GoAhead, Receipt
+from tests.harness.documents import ARTIFACT, signer
+from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
+from tests.harness.keys import key
+from tests.rules.submission_helpers import declares
+
+SECOND: Final = timedelta(seconds=1)
+INDEX: Final = Target(name="index", product="widget", files=(ARTIFACT,), publisher="pub")
+SITE: Final = Target(name="site", product="widget", files=("*",), publisher="deployer")
+SIGNERS: Final = (
+    *POLICY.signers,
+    *(signer(name, "publishers", machine=True) for name in ("deployer", "pub")),
+)
+
+
+def notes_with(*targets: Target, **settings: Any) -> dict[str, Any]:
+    """Return the notes of a policy that has these targets."""
+    agents = (*SETTINGS.agents, AgentKey(name="pub", key=key("pub/witness")))
+    return replace(SETTINGS, agents=agents, targets=targets or None, **settings).to_json()
+
+
+def publishing_org(**changes: Any) -> InMemoryOrg:
+    """Return the organization, with ``changes`` applied to the target ``index``."""
+    return InMemoryOrg(signers=SIGNERS, notes=notes_with(replace(INDEX, **changes), SITE))
+
+
+def delivery(org: InMemoryOrg, request: Request) -> Delivery:
+    """Return a release's delivery to the first target."""
+    return deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)[0]
+
+
+def status(org: InMemoryOrg, request: Request) -> str:
+    """Return the state of the delivery, followed by its reason, or by "due" if the publisher may act now."""
+    found = delivery(org, request)
+    is_due = found.due is not None and found.due <= org.now
+    return " ".join(filter(None, (found.state, found.reason, "due" * is_due)))
+
+
+def publish(org: InMemoryOrg, request: Request, by: str = "bob", **changes: Any) -> str:
+    """Submit a go-ahead, and return the coordinator's answer."""
+    org.now += SECOND
+    return declares(
+        org, GoAhead, by, **{"request": request.digest, "policy": org.state.policy.digest} | changes
+    )
+
+
+def report(org: InMemoryOrg, request: Request, outcomes: str, by: str = "pub", target: str = "index") -> str:
+    """Submit a receipt for each of the outcomes, and return the coordinator's last answer."""
+    answers = []
+    for outcome in map(DeliveryOutcome, outcomes.split()):
+        org.now += SECOND
+        answers.append(declares(org, Receipt, by, request=request.digest, target=target, outcome=outcome))
+    return answers[-1]
+
+
+def release_again(org: InMemoryOrg, **changes: Any) -> Request:
+    """Release version 1.0 again, lifting all revocations."""
+    lifts = frozenset(outcome.commit for outcome in revocations_of(org.state, org.store))
+    return org.release(lifts=lifts, **changes)

@@ -1,0 +1,405 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests of when a publisher may deliver or withdraw a release, including attacks by the coordinator."""
+
+from datetime import timedelta
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, is_latest
+from quorumseal.rules.statement_notes import GoAhead
+from tests.harness.documents import DAY, HOUR, MINUTE, approval, names, revoked_keys, sign, signer, subject
+from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
+from tests.harness.keys import key, owner
+from tests.kernel.results import OK
+from tests.rules.delivery_helpers import (
+    INDEX,
+    SECOND,
+    SIGNERS,
+    SITE,
+    delivery,
+    notes_with,
+    publish,
+    publishing_org,
+    release_again,
+    report,
+    status,
+)
+
+WINDOW_CLOSED = "needs-publish window"
+
+
+def release_with_future_approval(org: InMemoryOrg, by: str, roles: str, ahead: timedelta) -> Request:
+    """Approve a release honestly, and have the coordinator add an approval that is dated in the future."""
+    request = org.approve(org.submit_request(expires=org.now + 90 * DAY), "alice")
+    org.force("statement", approval(by, request, org.now + ahead, roles).to_json(), request)
+    org.approve(request, "carol")
+    org.cosign_checkpoint()
+    return request
+
+
+def force_go_ahead(org: InMemoryOrg, request: Request, by: str, policy: str) -> None:
+    draft = GoAhead(signer=owner(by), signed_at=org.now, request=request.digest, policy=policy)
+    org.force("note", sign(draft, by).to_json(), request)
+
+
+def test_an_approved_release_is_delivered_once_a_witness_has_cosigned_it() -> None:
+    org = publishing_org()
+    request = org.approve(org.submit_request())
+    assert status(org, request) == "pending witness"
+    org.cosign_checkpoint()
+    assert status(org, request) == "pending due"
+    report(org, request, "started")
+    assert status(org, request) == "delivering"
+    report(org, request, "delivered")
+    assert (status(org, request), delivery(org, request).at) == ("delivered", org.now)
+
+
+def test_only_approved_releases_of_products_with_a_publisher_have_deliveries() -> None:
+    org = publishing_org()
+    released = org.release()
+    others = org.submit_request(version="2.0"), org.release(product="gadget"), org.release(action="revoke")
+    for request in others:
+        assert deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now) == ()
+    org.change_by_newer_version()
+    assert deliveries_of(org.ceremony_state_of(released), org.state, org.store, at=org.now) == ()
+
+
+def test_every_reason_has_a_state_and_an_explanation() -> None:
+    assert list(REASONS) == list(DeliveryReason)
+
+
+def test_an_approval_or_a_go_ahead_allows_delivery_for_two_hours() -> None:
+    org = publishing_org()
+    request = org.release()
+    for _ in range(2):
+        org.wait(2 * HOUR)
+        assert status(org, request) == "pending due"
+        org.wait(SECOND)
+        assert status(org, request) == WINDOW_CLOSED
+        assert publish(org, request) == OK
+
+
+def test_a_manual_target_ignores_approvals() -> None:
+    org = publishing_org(manual=True)
+    request = org.release()
+    assert status(org, request) == "needs-publish manual"
+    publish(org, request)
+    assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize("roles", ["managers", "managers engineering"])
+def test_a_future_dated_approval_by_a_machine_neither_delays_nor_enables_delivery(roles: str) -> None:
+    others = (listed for listed in SIGNERS if listed.name != "ci")
+    org = InMemoryOrg(signers=(*others, signer("ci", roles, machine=True)), notes=notes_with(INDEX))
+    request = release_with_future_approval(org, "ci", roles, 20 * DAY)
+    assert status(org, request) == "pending due"
+    org.wait(20 * DAY)
+    assert status(org, request) == WINDOW_CLOSED
+    assert publish(org, request, "ci") == "publish.not_allowed"
+
+
+def test_a_future_dated_passkey_approval_enables_nothing_early_or_after_30_days() -> None:
+    org = publishing_org()
+    request = release_with_future_approval(org, "bob/phone", "engineering", 31 * DAY)
+    assert status(org, request) == "pending due"
+    org.wait(DAY)
+    assert status(org, request) == WINDOW_CLOSED
+    org.wait(30 * DAY)
+    assert status(org, request) == "skipped too-old"
+
+
+def test_a_future_dated_passkey_approval_can_enable_delivery_within_30_days() -> None:
+    """This is a documented limit: the coordinator needs an approver's key or a modified phone page."""
+    org = publishing_org()
+    request = release_with_future_approval(org, "bob/phone", "engineering", 20 * DAY)
+    org.wait(20 * DAY)
+    assert status(org, request) == "pending due"
+
+
+def test_a_rejection_does_not_extend_the_window() -> None:
+    org = publishing_org()
+    request = org.approve(org.submit_request(), "alice")
+    org.force("statement", approval("carol", request, org.now, "security").to_json(), request)
+    org.now += 3 * HOUR
+    org.reject(request, "bob")
+    org.cosign_checkpoint()
+    assert status(org, request) == WINDOW_CLOSED
+
+
+def test_a_go_ahead_from_a_person_outside_the_quorum_has_no_effect() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.wait(5 * DAY)
+    assert publish(org, request, "rita") == "publish.not_allowed"
+    assert publish(org, request, "bob/phone") == "statement.passkey"
+    force_go_ahead(org, request, "rita", org.state.policy.digest)
+    assert status(org, request) == WINDOW_CLOSED
+
+
+def test_a_go_ahead_under_an_earlier_policy_has_no_effect() -> None:
+    org = publishing_org()
+    request, earlier = org.release(), org.state.policy.digest
+    assert publish(org, request) == OK
+    org.change()
+    assert publish(org, request, policy=earlier) == "statement.policy"
+    force_go_ahead(org, request, "bob", earlier)
+    assert status(org, request) == "needs-publish policy-changed"
+
+
+def test_a_go_ahead_has_no_effect_after_30_days() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.wait(30 * DAY - MINUTE)
+    assert publish(org, request) == OK
+    org.wait(2 * MINUTE)
+    assert publish(org, request) == "publish.too_old"
+    force_go_ahead(org, request, "bob", org.state.policy.digest)
+    assert status(org, request) == "skipped too-old"
+
+
+def test_nobody_can_publish_a_product_that_has_lost_its_rule() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.change_by_newer_version(rules=tuple(replace(rule, products=names("gadget")) for rule in POLICY.rules))
+    assert publish(org, request) == "publish.not_allowed"
+
+
+def test_a_blocked_key_in_the_quorum_stops_delivery() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.block("carol", "alice bob")
+    publish(org, request)
+    assert status(org, request) == "paused blocked-key"
+
+
+def test_blocking_a_key_cancels_its_go_ahead_but_not_that_of_a_spare_key() -> None:
+    org = publishing_org(manual=True)
+    request = org.release()
+    publish(org, request, "dan")
+    org.block("dan", "dan", keys=frozenset({key("dan").id}))
+    assert status(org, request) == "needs-publish manual"
+    publish(org, request, "dan/spare")
+    assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize("action", ["revoke", "hold"])
+def test_an_open_request_to_stop_a_release_pauses_its_delivery(action: str) -> None:
+    org = publishing_org()
+    request, same_file, other = org.release(), org.release("1.1", artifacts=(subject(),)), org.release("2.0")
+    org.release(product="gadget")
+    org.submit_request(action=action, product="gadget")
+    org.submit_request(version="3.0", artifacts=(subject(),))
+    assert status(org, request) == "pending due"
+    stop = org.submit_request(action=action)
+    assert status(org, request) == status(org, same_file) == "paused stop-requested"
+    assert status(org, other) == "pending due"
+    org.reject(stop, "rita")
+    assert status(org, request) == "pending due"
+
+
+def test_delivery_waits_for_publish_after_a_key_rotation() -> None:
+    org = publishing_org()
+    request = org.release()
+    others = (listed for listed in SIGNERS if listed.name != "carol")
+    org.change(signers=(*others, signer("carol/new", "security")))
+    assert status(org, request) == "needs-publish policy-changed"
+    assert publish(org, request) == OK
+    assert status(org, request) == "pending due"
+
+
+def test_a_new_target_gets_an_earlier_release_only_after_publish() -> None:
+    org = InMemoryOrg(signers=SIGNERS)
+    request = org.release()
+    org.change(notes=notes_with(INDEX))
+    assert status(org, request) == "skipped new-target"
+    publish(org, request)
+    assert status(org, request) == "pending due"
+
+
+def test_nothing_is_delivered_under_an_expired_policy_or_in_a_demo() -> None:
+    org = publishing_org()
+    org.wait(365 * DAY - HOUR)
+    request = org.release(expires=org.now + 30 * MINUTE, notes=None)
+    org.wait(HOUR)
+    assert status(org, request) == "paused policy-expired"
+    demo = InMemoryOrg(signers=SIGNERS, notes=notes_with(INDEX, drill=True))
+    assert status(demo, demo.release()) == "paused demo"
+
+
+@pytest.mark.parametrize("name", ["--config=evil", "$(reboot)", ".npmrc", "a;b"])
+def test_a_hostile_file_name_that_the_coordinator_accepted_stops_delivery(name: str) -> None:
+    org = publishing_org(files=("*",))
+    request = org.approve(org.force_request(artifacts=(subject(name),)))
+    org.cosign_checkpoint()
+    assert status(org, request) == "paused file-names"
+
+
+def test_a_release_without_the_files_of_a_target_is_not_delivered() -> None:
+    org = publishing_org(files=("*.tar.gz", "*.whl"))
+    request = org.approve(org.force_request())
+    org.cosign_checkpoint()
+    assert status(org, request) == "skipped no-files"
+
+
+def test_three_attempts_are_made_five_minutes_apart_and_publish_allows_three_more() -> None:
+    org = publishing_org()
+    request = org.release()
+    for _ in range(2):
+        for outcomes in "started failed", "failed":
+            report(org, request, outcomes)
+            org.wait(5 * MINUTE - SECOND)
+            assert status(org, request) == "failed"
+            org.wait(SECOND)
+            assert status(org, request) == "failed due"
+        report(org, request, "started failed")
+        org.wait(HOUR)
+        assert status(org, request) == "needs-publish attempts"
+        publish(org, request)
+        assert status(org, request) == "pending due"
+
+
+def test_an_attempt_without_a_result_counts_as_a_failure() -> None:
+    org = publishing_org()
+    request = org.release()
+    for expected in "failed due", "failed due", "needs-publish attempts":
+        report(org, request, "started")
+        org.wait(35 * MINUTE)
+        assert status(org, request) == expected
+
+
+def test_a_refused_release_is_tried_again_only_after_publish() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started refused")
+    org.wait(HOUR)
+    assert status(org, request) == "refused refused"
+    publish(org, request)
+    assert status(org, request) == "pending due"
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "expected"),
+    [
+        ("failed", "skipped revoked"),
+        ("started refused", "skipped revoked"),
+        ("started", "withdrawing due"),
+        ("started failed started refused", "withdrawing due"),
+        ("started started refused", "withdrawing due"),
+        ("started delivered", "withdrawing due"),
+    ],
+)
+def test_a_revoked_release_is_withdrawn_if_any_attempt_was_not_refused(outcomes: str, expected: str) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, outcomes)
+    org.release(action="revoke")
+    assert status(org, request) == expected
+
+
+@pytest.mark.parametrize("result", ["withdrawn", "not-withdrawn"])
+def test_a_withdrawal_is_tried_three_times_even_after_30_days(result: str) -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.wait(100 * DAY)
+    org.release(action="revoke")
+    for _ in range(2):
+        report(org, request, "not-withdrawn")
+        assert status(org, request) == "not-withdrawn"
+        org.wait(5 * MINUTE)
+        assert status(org, request) == "not-withdrawn due"
+    report(org, request, result)
+    org.wait(HOUR)
+    assert status(org, request) == result
+
+
+def test_a_version_that_is_released_with_other_files_has_two_deliveries() -> None:
+    org = publishing_org()
+    revoked = org.release()
+    report(org, revoked, "started delivered")
+    org.release(action="revoke")
+    fixed = release_again(org, artifacts=(subject(content=b"fixed"),))
+    assert (status(org, revoked), status(org, fixed)) == ("withdrawing due", "pending due")
+    report(org, revoked, "not-withdrawn")
+    report(org, fixed, "started delivered")
+    org.wait(HOUR)
+    assert (status(org, revoked), status(org, fixed)) == ("not-withdrawn", "delivered")
+
+
+def test_withdrawn_files_are_delivered_again_if_the_revocation_is_lifted() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    org.release(action="revoke")
+    report(org, request, "withdrawn")
+    assert status(org, release_again(org)) == status(org, request) == "pending due"
+
+
+def test_a_hold_a_revoked_key_and_an_expired_break_glass_release_withdraw_nothing() -> None:
+    org = publishing_org(break_glass=True)
+    held, emergency, other = org.release(), org.release("2.0", "break-glass"), org.release("3.0")
+    for request in held, emergency, other:
+        report(org, request, "started failed")
+    org.release(action="hold")
+    assert status(org, held) == "paused held"
+    org.wait(4 * DAY)
+    assert status(org, emergency) == "paused invalid"
+    signers = tuple(listed for listed in SIGNERS if listed.name != "rita")
+    org.change(
+        signers=signers, revoked_keys=revoked_keys("rita"), notes=notes_with(INDEX, SITE) | {"agents": []}
+    )
+    assert status(org, other) == "paused invalid"
+
+
+def test_a_ratification_is_delivered_only_to_targets_that_lack_its_files() -> None:
+    org = publishing_org(break_glass=True)
+    emergency = org.release(action="break-glass")
+
+    def states(request: Request) -> list[str]:
+        found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
+        return [target.reason or target.state for target in found]
+
+    assert states(emergency) == ["pending", "break-glass"]
+    report(org, emergency, "started delivered")
+    assert states(org.release()) == states(emergency) == ["delivered", "pending"]
+
+
+def test_neither_publish_nor_a_new_log_repeats_a_delivery() -> None:
+    org = publishing_org()
+    request = org.release()
+    report(org, request, "started delivered")
+    assert publish(org, request) == OK
+    assert status(org, request) == "delivered"
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    assert publish(org, request) == OK
+    assert status(org, request) == "delivered"
+
+
+def test_a_replayed_go_ahead_allows_no_further_attempt() -> None:
+    org = publishing_org()
+    request = org.release()
+    publish(org, request)
+    go_ahead = org.store.entries[-1].entry
+    report(org, request, "started refused")
+    org.force("note", go_ahead.body, request)
+    assert status(org, request) == "refused refused"
+
+
+def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_numeric() -> None:
+    org = publishing_org()
+
+    def latest(request: Request) -> bool:
+        return is_latest(request, INDEX, org.state, org.store, at=org.now)
+
+    org.release("90.0", "break-glass")
+    org.wait(4 * DAY)
+    candidate, request, higher = org.release("11.0rc1"), org.release("9.0"), org.release("10.0")
+    report(org, candidate, "started delivered")
+    report(org, higher, "started delivered", "deployer", "site")
+    assert (latest(candidate), latest(request)) == (False, True)
+    report(org, higher, "started delivered")
+    assert (latest(request), latest(higher)) == (False, True)
+    org.release("10.0", "revoke")
+    assert latest(request)
