@@ -104,7 +104,7 @@ def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
         found.append(result_from_error(failure))
     except ModuleNotFoundError as error:
         found.append(failed_check(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
-    return found
+    return list(dict.fromkeys(found))  # Several checks can fail for one reason, such as a missing key file.
 
 
 def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:

@@ -74,7 +74,8 @@ def _check_change(agent: Agent, path: str, *, as_json: bool) -> None:
     draw_review(screen, review)
     draw_marked(screen, Severity.FACT, notes)
     draw_size_warning(screen, context.state, agent.home.option)
-    screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
+    if review.differences:  # "policy edit" refuses a file that changes nothing.
+        screen.command("To propose it:", agent.home.command(f"policy edit {file}"))
 
 
 def _check_first_policy(config: PolicyConfig, file: str, *, as_json: bool) -> None:

@@ -107,7 +107,9 @@ def choose_key(choice: KeyOptions, new_file: Path, screen: Screen, *, yes: bool)
     if public.is_hybrid or choice.is_classical or (may_decline and not _wants_second_key(screen)):
         return ChosenKey(chosen)
     source = add_second_key(chosen, new_file.parent)
-    screen.say(Severity.FACT, "Your key now has a second, post-quantum key. You cannot sign without it.")
+    screen.say(
+        Severity.FACT, "Your key is paired with a second, post-quantum key. You cannot sign without it."
+    )
     screen.command("Back up this file:", shell_quote(source))
     return ChosenKey(source)
 

@@ -18,7 +18,7 @@ from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 
-TRANSFER_HINT: Final = 'Take the transfer file to a colleague, who can send it with "quorumseal submit".'
+TRANSFER_HINT: Final = 'Take the transfer file to any connected agent, and run "quorumseal submit FILE".'
 _GROUPS_IN_LINE: Final = 8
 
 

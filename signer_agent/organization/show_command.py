@@ -73,7 +73,7 @@ def run(options: Options) -> int:
         elif options.keys:
             open_screen(as_json=False).facts(_list_keys(agent, state))
         else:
-            _draw(agent, state)
+            _draw(agent, state, options)
     return ExitCode.DONE
 
 
@@ -131,7 +131,7 @@ def _current_trust(agent: Agent) -> TrustFile:
     )
 
 
-def _draw(agent: Agent, state: LogState) -> None:
+def _draw(agent: Agent, state: LogState, options: Options) -> None:
     screen, policy, at = open_screen(as_json=False), state.policy, now()
     subject, expiry = f"The policy of {state.root.organisation}", expiry_text(policy.expires)
     if at < policy.expires:
@@ -152,10 +152,11 @@ def _draw(agent: Agent, state: LogState) -> None:
         screen.command("To revoke them:", agent.home.command("policy sign"))
         unblock = " ".join(f"--unblock {name}" for name in blocked)
         screen.command("To unblock the keys if they are safe:", agent.home.command(f"policy edit {unblock}"))
+    transfers = f" --from {shell_quote(options.source)} --out signed.transfer" if options.source else ""
     for proposal in open_proposals(pending, agent):
         waiting_for = awaited_text(missing_signatures(proposal, state)) or "the coordinator to adopt it"
         screen.say(Severity.WAITING, f"A proposal is waiting for {waiting_for}.")
-        screen.command("To review it:", agent.home.command(f"policy sign {name_of(proposal)}"))
+        screen.command("To review it:", agent.home.command(f"policy sign {name_of(proposal)}{transfers}"))
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:

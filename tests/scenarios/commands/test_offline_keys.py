@@ -65,6 +65,9 @@ def team(tmp_path: Path) -> Iterator[ProcessOrg]:
         with drive(team, "alice"):
             name = team.run("alice", "policy edit policy.toml --yes --json").json["proposal"]
         compared = " ".join(f"--key {key['key']}" for key in created)
+        log = team.carry_log("carol", "vault")
+        shown = team.run("vault", f"policy show --from {log}").text
+        assert f"quorumseal policy sign {name} --from {log} --out signed.transfer" in shown
         assert "classical" not in on_offline_computer(team, f"policy sign {name} {compared} --yes").text
         (vault_home / "signing.key").unlink()
         assert "alice (offline)" in dict(policy_of(team)["keys"])

@@ -125,7 +125,7 @@ def test_a_signer_with_an_ssh_key_loses_the_second_key_and_enrolls_again(team: P
             assert (refused.exit, refused.code) == (3, "key.second_key")
         doctor = team.run("bob", "doctor", exit_code=None)
         assert doctor.exit != 0
-        assert "Restore the file from your backup" in doctor.text
+        assert doctor.text.count("Restore the file from your backup") == 1
 
     team.release("2.0", approvers="carol")
     second.unlink()

@@ -25,7 +25,9 @@ def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None
     file, text = team.computer("alice") / "policy.toml", team.run("alice", "policy show --toml").out
     file.write_text(text)
     assert team.run("alice", "policy edit policy.toml --yes", exit_code=3).code == "policy.unchanged"
+    assert "policy edit" not in team.run("alice", "policy check policy.toml").text
     file.write_text(text.replace("release = 1, ", ""))
+    assert team.run("alice", "policy check policy.toml").text.endswith("quorumseal policy edit policy.toml")
     [difference] = team.run("alice", "policy check policy.toml --json").json["differences"]
     assert (difference["about"], difference["weakens"]) == ("release", True)
     assert team.run("alice", "policy edit policy.toml", exit_code=2).code == "usage.no_terminal"
