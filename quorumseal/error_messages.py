@@ -40,6 +40,8 @@ _INVITE: Final = ("Ask the operator for a new invitation.",)
 _JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "policy show")
 _WITNESS: Final = ("Ask a witness to run:", "agent run --once")
 _REQUEST_AGAIN: Final = ("A new request is required. For details, run:", "show {release}")
+_WITHOUT_STORAGE: Final = ("Notify the operator, or add --no-upload and share the files in another way.",)
+_UPLOAD_AGAIN: Final = ("Ask the requester to upload the files by repeating their command.",)
 _RETIRE: Final = (RETIRE_HINT, RETIRE_COMMAND)
 
 # Each row has an error code, a reason, a next step, and optionally a command. Placeholders refer to the
@@ -274,6 +276,25 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("add_on.holders", "Not all key share holders participated",
      'Ask every holder to keep "quorumseal agent run" running, and try again.'),
     ("shares.refused", "The threshold key failed a check: {detail}", *_REPORT),
+
+    # Artifact storage.
+    ("storage.not_allowed", "Only signers can download files, and only the requester can upload them",
+     *_POLICY),
+    ("storage.unnamed", "The request does not list this file", *_LIST),
+    ("storage.ended", "The request has ended without approval", *_LIST),
+    ("storage.expired", "This release is too old for its files to be stored", *_WITHOUT_STORAGE),
+    ("storage.file_size", "A file is larger than 4 GiB", *_WITHOUT_STORAGE),
+    ("storage.release_size", "The release exceeds the storage limit", *_WITHOUT_STORAGE),
+    ("storage.quota", "Your unapproved files exceed your storage quota",
+     "Cancel the requests that you no longer need, or add --no-upload. To list them, run:", "list"),
+    ("storage.full", "The coordinator is low on disk space", *_WITHOUT_STORAGE),
+    ("storage.failed", "The coordinator cannot use its artifact storage", "Notify the operator."),
+    ("storage.wrong_upload", "The uploaded file does not match its hash in the request",
+     "Make sure that nothing modifies the file while it is being uploaded."),
+    ("storage.missing", "The coordinator does not have the file", *_UPLOAD_AGAIN),
+    ("storage.damaged", "The coordinator sent a file that does not match its hash", *_UPLOAD_AGAIN),
+    ("storage.no_space", "The download cannot be saved on this computer",
+     "Free up disk space, and try again."),
 
     # The log.
     ("log.empty", "The organization has not been created yet", "All initial signers must join first."),

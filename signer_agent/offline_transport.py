@@ -18,7 +18,7 @@ from quorumseal.wire.transfer_files import (
     read_transfer_file,
     write_transfer_file,
 )
-from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease
+from quorumseal.wire.transport import ArtifactChunk, LogPage, PendingPolicyChanges, PublishedRelease
 
 
 class OfflineTransport:
@@ -69,6 +69,12 @@ class OfflineTransport:
 
     def get_published(self, request: str | None) -> PublishedRelease:
         raise _needs_network("Downloading the status file" if request is None else "Downloading a bundle")
+
+    def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:  # noqa: ARG002
+        raise _needs_network("Uploading a file")
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:  # noqa: ARG002
+        raise _needs_network("Downloading a file")
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._add(*attachments, SignedItem(envelope=envelope))

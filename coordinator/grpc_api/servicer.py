@@ -10,6 +10,7 @@ cannot verify these records, so it has to trust the coordinator for their conten
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -18,6 +19,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 from google.protobuf.json_format import ParseDict
 from google.protobuf.message import Message
 
+from coordinator.artifacts.service import ArtifactService
 from coordinator.grpc_api.callers import ConcurrencySlot
 from coordinator.grpc_api.log_paging import LogPager
 from coordinator.membership.enrollments import check_usable
@@ -28,16 +30,18 @@ from coordinator.writer.writer import Batch, Writer
 from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import fields
+from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment, check_attachments
-from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
+from quorumseal.rules.ceremony_state import ceremonies_of, load_ceremony, newest_releases
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.size_limits import MAX_COSIGNATURE_BYTES
 from quorumseal.rules.statement_notes import KeyBlock, Unreadable, attachments_of, statement_notes
+from quorumseal.wire.artifact_transfer import CHUNK_BYTES
 from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
@@ -46,7 +50,7 @@ from quorumseal.wire.protobuf_conversion import (
     read_object,
     write_envelope,
 )
-from quorumseal.wire.transport import PublishedRelease
+from quorumseal.wire.transport import ArtifactChunk, PublishedRelease
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 DEFAULT_PAGE_SIZE: Final = 20
@@ -60,6 +64,7 @@ _Result = TypeVar("_Result")
 
 MAX_STATEMENT_BYTES: Final = MIB
 MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
+_TRANSFER_THREADS: Final = 16
 _COSIGN_COST: Final = 1e-3
 """The estimated CPU seconds that the writer needs for one cosignature."""
 _MAX_BATCH_BYTES: Final = MIB
@@ -137,7 +142,10 @@ class CoordinatorServicer:
         get_published: Callable[[str | None], PublishedRelease],
         find_handler: Callable[[str], CallHandler | None],
         limits: Limits,
+        artifacts: ArtifactService,
     ) -> None:
+        # Transfers have their own threads, so that a slow disk cannot hold up the other RPCs.
+        self._artifacts, self.transfer_threads = artifacts, ThreadPoolExecutor(_TRANSFER_THREADS, "transfer")
         self._writer, self._membership, self._published = writer, membership, get_published
         self._find_handler, self._limits = find_handler, limits
         self.pages = LogPager(writer)
@@ -152,6 +160,8 @@ class CoordinatorServicer:
             "ReadLog": self._read_log,
             "Cosign": self._cosign,
             "GetAttachment": self._get_attachment,
+            "PutArtifact": self._put_artifact,
+            "GetArtifact": self._get_artifact,
             "GetPolicy": self._get_policy,
             "PutProposal": self._put_proposal,
             "GetProposals": self._get_proposals,
@@ -177,8 +187,23 @@ class CoordinatorServicer:
 
     async def _start_for_job(self, request: wire.StartForJobRequest, slot: ConcurrencySlot) -> Message:
         assert slot.caller.start_for_job is not None  # noqa: S101 - only CI jobs are admitted to this RPC
-        await slot.in_thread(partial(slot.caller.start_for_job, request))
-        return wire.StartForJobResponse()
+        response: Message = await slot.in_thread(partial(slot.caller.start_for_job, request))
+        return response
+
+    async def _put_artifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
+        digest, chunk = check_digest(request.request), ArtifactChunk(size=request.size, data=request.data)
+        require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
+        ceremony = self._state().open_ceremonies.get(digest) or await self._read(
+            slot, lambda history, _: load_ceremony(history, digest)
+        )
+        work = partial(self._artifacts.write, slot.caller, ceremony, request.sha256, request.offset, chunk)
+        return wire.PutArtifactResponse(stored=await slot.in_thread(work, self.transfer_threads))
+
+    async def _get_artifact(self, request: wire.GetArtifactRequest, slot: ConcurrencySlot) -> Message:
+        require(len(request.sha256) == HASH_SIZE, "message.malformed")
+        work = partial(self._artifacts.read, slot.caller, request.sha256, request.offset)
+        chunk = await slot.in_thread(work, self.transfer_threads)
+        return wire.GetArtifactResponse(size=chunk.size, data=chunk.data)
 
     async def _get_record(self, request: wire.GetRecordRequest, slot: ConcurrencySlot) -> Message:
         at = self._writer.clock.now()

@@ -29,8 +29,12 @@ class Caller(Frozen):
     """Whether the policy lists this key as the agent key of a policy administrator."""
     witness: str | None = None
     """The key's ID if it is a witness key. This is None for a blocked key, so its reports are ignored."""
-    start_for_job: Callable[[Any], None] | None = None
-    """For a CI job, the handler of the only RPC that it can make: requesting a release."""
+    is_listed: bool = False
+    """Whether the policy lists this key, which it does not for auditors or people who are joining."""
+    start_for_job: Callable[[Any], Any] | None = None
+    """For a CI job with an OIDC token, the handler of the only RPC that it can make: requesting a release."""
+    ticket_for: str | None = None
+    """For a CI job with an upload ticket, the digest of the only request whose files it can upload."""
 
 
 class MemberDirectory:
@@ -76,6 +80,7 @@ class MemberDirectory:
                     account=account,
                     is_invitation=is_invitation,
                     is_blocked=listed.id in self.blocked,
+                    is_listed=account == listed.id,
                     is_in_root=listed in root_agents,
                     witness=listed.id if listed in witnesses and listed.id not in self.blocked else None,
                 )

@@ -14,6 +14,8 @@ from quorumseal.frozen import Frozen
 MIB: Final = 1 << 20
 MAX_OPEN_FILES: Final = 1 << 16
 CPU_SHARE_PER_CALLER: Final = 1 / 4
+CPU_SHARE_FOR_TRANSFERS: Final = 1.0
+"""Each caller's artifact transfers have this separate budget, so that they never delay the caller's veto."""
 CPU_BURST_SECONDS: Final = 0.5
 """The CPU time that a previously idle caller can use without being throttled."""
 _MIN_WAIT_SECONDS: Final = 0.01
@@ -62,8 +64,10 @@ def raise_open_files() -> int:
 class CpuBudget:
     """A thread-safe rate limiter that delays a caller in proportion to the CPU time that it has used."""
 
-    def __init__(self, elapsed: Callable[[], float] = time.monotonic) -> None:
-        self._elapsed = elapsed
+    def __init__(
+        self, elapsed: Callable[[], float] = time.monotonic, *, share: float = CPU_SHARE_PER_CALLER
+    ) -> None:
+        self._elapsed, self._share = elapsed, share
         self._debt_ends_at = float("-inf")
         """The monotonic time at which the caller will have waited off all the CPU time that it used."""
         self._charging = threading.Lock()
@@ -72,8 +76,8 @@ class CpuBudget:
     def charge(self, seconds: float) -> None:
         """Charge CPU time to the caller, which extends the caller's wait once its burst is used up."""
         with self._charging:
-            earliest = self._elapsed() - CPU_BURST_SECONDS / CPU_SHARE_PER_CALLER
-            self._debt_ends_at = max(self._debt_ends_at, earliest) + seconds / CPU_SHARE_PER_CALLER
+            earliest = self._elapsed() - CPU_BURST_SECONDS / self._share
+            self._debt_ends_at = max(self._debt_ends_at, earliest) + seconds / self._share
 
     @contextmanager
     def charging_thread(self) -> Iterator[None]:

@@ -2,7 +2,7 @@
 """The interface through which add-on services access the running coordinator."""
 
 import threading
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial
@@ -24,6 +24,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.proposals import Proposal
@@ -45,6 +46,7 @@ class CoordinatorHost:
         self.put_beside = bundle_writer.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
+        self.is_uploading: Callable[[CeremonyState], bool] = lambda _: False
         writer.watch(self._wake)
 
     @property

@@ -17,6 +17,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Final, TypeVar
 
+from coordinator.artifacts.service import ArtifactSettings
 from coordinator.process.logging_setup import LoggingFormat
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen, Hidden
@@ -24,6 +25,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import SSH_AGENT, read_public_key, resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
 from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
@@ -33,6 +35,7 @@ DEFAULT_PORT: Final = 7443
 LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 - nothing binds here
 _LABEL: Final = r"[A-Za-z0-9_][A-Za-z0-9_-]{0,62}"
 _ADDRESS: Final = re.compile(rf"({_LABEL}(\.{_LABEL}){{0,8}}|\[[0-9A-Fa-f:.]{{2,45}}\]):[0-9]{{1,5}}")
+_MAX_DAYS: Final = 36_500
 DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
 POLICY_FILE: Final = "policy.toml"
@@ -153,6 +156,7 @@ class CoordinatorSettings(Frozen):
     metrics: str | None
     log_format: LoggingFormat
     max_calls: int | None
+    artifacts: ArtifactSettings
 
     def source_of(self, log_key: str) -> str:
         """Resolve a relative path in a ``log_key`` setting against the data directory.
@@ -201,15 +205,26 @@ def read_settings(directory: DataDirectory) -> CoordinatorSettings:
         reason = f"{shell_quote(str(directory.path))} is not a coordinator's data directory"
         next_step = 'Specify one with --data-dir. To create one, see "quorumseal coordinator init --help".'
         raise UserFacingError("usage.settings", reason, next_step)
+    with reading_settings(directory.settings_file, "artifacts") as fields:
+        fields.require_known(*ArtifactSettings.__struct_fields__)
+        place = fields.text("directory") if "directory" in fields else "artifacts"
+        numbers = {
+            name: fields.integer(name, at_most=_MAX_DAYS if name == "keep_days" else MAX_INTEGER)
+            for name in fields.names()
+            if name != "directory"
+        }
+        artifacts = ArtifactSettings(directory=directory.path.absolute() / place, **numbers)
     with reading_settings(directory.settings_file) as fields:
-        return _read(fields, directory)
+        return _read(fields, directory, artifacts)
 
 
-def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
+def _read(fields: FieldReader, directory: DataDirectory, artifacts: ArtifactSettings) -> CoordinatorSettings:
     def path(name: str) -> Path:
         return directory.path.absolute() / fields.text(name)
 
-    fields.require_known("organization", *{*CoordinatorSettings.__struct_fields__} - {"organisation"})
+    fields.require_known(
+        "organization", *{*CoordinatorSettings.__struct_fields__} - {"organisation", "artifacts"}
+    )
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or a comma-separated list of addresses")
     if not _texts(fields, "log_key"):
@@ -232,6 +247,7 @@ def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
         if "log_format" in fields
         else LoggingFormat.TEXT,
         max_calls=fields.integer("max_calls", at_least=16) if "max_calls" in fields else None,
+        artifacts=artifacts,
     )
 
 

@@ -115,6 +115,7 @@ class JobRequester(Protocol):
         evidence: Mapping[str, bytes],
         /,
         *,
+        uploads: Mapping[bytes, str],
         download: str | None,
         address: str | None,
         as_json: bool,

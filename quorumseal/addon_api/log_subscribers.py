@@ -12,6 +12,7 @@ from typing import Final, Protocol
 
 from quorumseal.addon_api.host_interfaces import AddOnHost
 from quorumseal.addon_api.rpc import CallHandler, JobAdmission
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.transport import PublishedRelease
@@ -46,6 +47,9 @@ class SubscriberHost(AddOnHost, Protocol):
 
     def has_published(self, request: str) -> bool:
         """Return whether a request's bundle can be fetched and is present in every configured location."""
+
+    def is_uploading(self, ceremony: CeremonyState, /) -> bool:
+        """Return whether the upload of an open request's files is in progress or may be about to start."""
 
     def proposals(self) -> Sequence[Proposal]:
         """Return the policy proposals that are waiting for signatures or waiting to become active."""

@@ -40,8 +40,11 @@ class AdmittedJob(Frozen):
     person: str
     key: PublicKey
     """The key with which the coordinator signs requests on behalf of CI jobs."""
-    start: Callable[[Any], None]
-    """Handles the job's ``StartForJobRequest``. The coordinator calls this function in a worker thread."""
+    start: Callable[[Any], str | None]
+    """Handles the job's ``StartForJobRequest``. The coordinator calls this function in a worker thread.
+
+    The result is the digest of the request whose files the job may upload, or None if it may upload nothing.
+    """
 
 
 JobAdmission: TypeAlias = Callable[[str, LogState], Awaitable[AdmittedJob]]

@@ -4,7 +4,7 @@
 ``transport`` defines the operations that an agent needs, and limits how long a command waits for them.
 ``grpc_client`` implements the operations over the network. It uses ``rpc_failover`` to fail over between the
 coordinator's addresses. ``transfer_files`` defines the file format for signers who have no network
-connection.
+connection. ``artifact_transfer`` uploads and downloads release files in chunks.
 
 The client and the coordinator share the remaining modules. ``auth_tokens`` and ``invitations`` identify the
 caller. ``protobuf_conversion`` and ``errors`` convert values to and from the protobuf types in ``v1``, and

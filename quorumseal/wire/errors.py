@@ -43,7 +43,7 @@ _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """Matches a name, version, or digest. Spaces are excluded, so a fact cannot be a sentence or a command."""
 _FAMILIES: Final = re.compile(
     r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrollment|extension|hold"
-    r"|invitation|job|limit|message|proposal|reminder|report|request|statement"
+    r"|invitation|job|limit|message|proposal|reminder|report|request|statement|storage"
 )
 _CODES: Final = frozenset(
     {

@@ -8,6 +8,7 @@ structure. The client does not verify signatures or log entries. The agent's rep
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from functools import cached_property
 from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
@@ -25,6 +26,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonic
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.artifact_transfer import upload_release
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
 from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
@@ -37,6 +39,7 @@ from quorumseal.wire.protobuf_conversion import (
 from quorumseal.wire.rpc_failover import RETRY_SECONDS, ChannelPool
 from quorumseal.wire.transport import (
     COMMAND_SECONDS,
+    ArtifactChunk,
     CoordinatorTimeBudget,
     LogPage,
     PendingDelivery,
@@ -48,6 +51,8 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 CALL_SECONDS: Final = 10.0
 TRANSFER_SECONDS: Final = 45.0
 """The total time allowed for one ``get_attachments`` call, which may download large attachments."""
+PUT_ARTIFACT_SECONDS: Final = 120.0
+"""The coordinator may have to hash the largest possible file before it responds."""
 MIN_BYTES_PER_SECOND: Final = 128 << 10
 """The slowest supported upload speed. An RPC's timeout is extended according to the size of its request."""
 MAX_PAGE_ENTRIES: Final = 10_000
@@ -117,6 +122,23 @@ class GrpcTransport:
             remaining, with_large = [*sorted(deferred), *remaining], bool(deferred)
         return found
 
+    def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
+        sent = wire.PutArtifactRequest(
+            request=request, sha256=sha256, size=chunk.size, offset=offset, data=chunk.data
+        )
+        return self._call(
+            sent, wire.PutArtifactResponse, PUT_ARTIFACT_SECONDS, self._transfer_channels
+        ).stored
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
+        request = wire.GetArtifactRequest(sha256=sha256, offset=offset)
+        answer = self._call(request, wire.GetArtifactResponse, TRANSFER_SECONDS, self._transfer_channels)
+        return ArtifactChunk(size=answer.size, data=answer.data)
+
+    @cached_property
+    def _transfer_channels(self) -> ChannelPool:
+        return self._channels.for_transfers()
+
     def get_published(self, request: str | None) -> PublishedRelease:
         answer = self._call(wire.GetPublishedRequest(request=request or ""), wire.GetPublishedResponse)
         with _parsing_response():
@@ -164,10 +186,17 @@ class GrpcTransport:
     def close(self) -> None:
         self._channels.close()
 
-    def _call(self, request: Message, kind: type[_Response], seconds: float = CALL_SECONDS) -> _Response:
+    def _call(
+        self,
+        request: Message,
+        kind: type[_Response],
+        seconds: float = CALL_SECONDS,
+        channels: ChannelPool | None = None,
+    ) -> _Response:
+        channels = channels or self._channels
         method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
-        self._channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
-        answer = self._channels.call(method, data, seconds=seconds + sending)
+        channels.time_budget.add(sending := len(data) / MIN_BYTES_PER_SECOND)
+        answer = channels.call(method, data, seconds=seconds + sending)
         with _parsing_response():
             return kind.FromString(answer)
 
@@ -208,12 +237,26 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
         return connection.needs_signing_key()
 
 
-def start_for_job(address: str, fingerprint: bytes, header: str, request: wire.StartForJobRequest) -> None:
-    """Request a release for a CI job, which authenticates with the OIDC token in ``header``."""
+def start_for_job(
+    address: str,
+    fingerprint: bytes,
+    header: str,
+    request: wire.StartForJobRequest,
+    files: Mapping[bytes, str] | None = None,
+) -> bool:
+    """Request a release for a CI job, which authenticates with the OIDC token in ``header``.
+
+    Then upload ``files``, which maps hashes to paths. The result is whether the coordinator issued a ticket
+    for the upload. It issues none for a token that was already in the log.
+    """
     certificate = fetch_certificate(address, fingerprint)
     channels = ChannelPool(address, certificate, "", header, RETRY_SECONDS, CoordinatorTimeBudget())
     with closing(GrpcTransport(channels)) as connection:
-        connection._call(request, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001 - not in Transport
+        answer = connection._call(request, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
+        require(answer.ticket.isascii() and answer.ticket.isprintable(), "coordinator.answer")
+        if answer.ticket and files:
+            upload_release(GrpcTransport(channels.for_transfers(answer.ticket)), answer.request, files)
+    return bool(answer.ticket)
 
 
 def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:

@@ -4,6 +4,7 @@
 import random
 import threading
 import time
+from copy import copy
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, Final
@@ -123,6 +124,15 @@ class ChannelPool:
             if all_are_slow or time.monotonic() + delay > retry_deadline or self._closed.wait(delay):
                 raise self.unreachable(min(causes, key=lambda cause: cause == "coordinator.standby"))
 
+    def for_transfers(self, ticket: str = "") -> "ChannelPool":
+        """Return a view of this pool without its time budget, which authenticates with a ticket if given.
+
+        A large file takes longer than any command's budget. Each chunk still has its own timeout.
+        """
+        view = copy(self)
+        view.time_budget, view._key = CoordinatorTimeBudget(), ticket or self._key  # noqa: SLF001
+        return view
+
     def unreachable(self, cause: str) -> QuorumsealError:
         """Return the ``coordinator.unreachable`` error for this pool's addresses and the given cause."""
         return QuorumsealError("coordinator.unreachable", address=self._address, cause=cause)
@@ -162,6 +172,8 @@ def _read_error(error: grpc.RpcError) -> Exception:
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")
+    if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+        return CoordinatorError("message.unknown_field")
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and "larger than max" in details:
         return CoordinatorError("limit.size")
     return _NoAnswerError(next((cause for phrase, cause in _CAUSES.items() if phrase in details), "broken"))

@@ -98,6 +98,13 @@ class PublishedRelease(Frozen):
     undelivered: tuple[PendingDelivery, ...] = ()
 
 
+class ArtifactChunk(Frozen):
+    """A part of a release file, and the size of the complete file."""
+
+    size: int
+    data: bytes
+
+
 class Transport(Protocol):
     """An agent's means of communicating with the coordinator: a gRPC connection or transfer files."""
 
@@ -117,6 +124,12 @@ class Transport(Protocol):
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         """Return the requested attachments by digest, omitting any that are not available."""
+
+    def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
+        """Upload a chunk, and return how much of the file the coordinator has. See ``artifact_transfer``."""
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
+        """Download the chunk of a stored file that starts at ``offset``. See ``artifact_transfer``."""
 
     def get_published(self, request: str | None) -> PublishedRelease:
         """Return the status file, and the bundle for the approved and witnessed request with this digest.

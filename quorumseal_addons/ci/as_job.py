@@ -31,12 +31,14 @@ def request_as_job(
     artifacts: tuple[Subject, ...],
     evidence: Mapping[str, bytes],
     *,
+    uploads: Mapping[bytes, str],
     download: str | None,
     address: str | None,
     as_json: bool,
 ) -> None:
     """Send a CI job's release request to the coordinator at ``address``.
 
+    ``uploads`` maps the hashes of the files to upload to their paths.
     If ``address`` is None, only print the audience (the ``aud`` claim) that the job's token must have.
     """
     product, version = release
@@ -49,7 +51,7 @@ def request_as_job(
         message = StartForJobRequest(artifacts=listed, evidence=evidence)
         if download is not None:
             message.download = download
-        _send(address, params, message)
+        _send(address, params, message, uploads)
     screen = Screen(sys.stdout)
     if as_json:
         print_json({"done": True, "audience": params.audience})
@@ -60,7 +62,9 @@ def request_as_job(
         screen.command("To approve the release:", f"quorumseal approve {product}@{version}")
 
 
-def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -> None:
+def _send(
+    address: str, params: JobRequestParams, message: StartForJobRequest, uploads: Mapping[bytes, str]
+) -> None:
     if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
         reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"
         raise UserFacingError(
@@ -71,7 +75,7 @@ def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -
         raise _no_token("the value that the job received is not a valid token")
     authorization = f"Job {params.product}@{params.version} {token}"
     try:
-        start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message)
+        has_ticket = start_for_job(parts[1], bytes.fromhex(parts[2] or ""), authorization, message, uploads)
     except CoordinatorError as error:
         if error.code != "request.open_exists":
             raise
@@ -79,6 +83,11 @@ def _send(address: str, params: JobRequestParams, message: StartForJobRequest) -
         command = f"quorumseal cancel {params.product}@{params.version}"
         next_step = "Cancel that request with this command, then run the job again:"
         raise UserFacingError(error.code, reason, next_step, command=command) from None
+    if uploads and not has_ticket:
+        says = (
+            "Nothing was uploaded, because this token was already used. If files are missing, rerun the job."
+        )
+        Screen(sys.stderr).say(Severity.WARNING, says)
 
 
 def _fetch_github_token(audience: str) -> str:

@@ -24,7 +24,7 @@ from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
 from quorumseal.addon_api.rpc import AdmittedJob
 from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError, require
-from quorumseal.kernel.documents import Subject, write_payload
+from quorumseal.kernel.documents import Subject, read_payload, write_payload
 from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
@@ -194,7 +194,7 @@ class OidcAdmission:
         keys: IssuerKeys,
         state: LogState,
         sent: StartForJobRequest,
-    ) -> None:
+    ) -> str | None:
         require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
         files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
         params = JobRequestParams(
@@ -207,32 +207,38 @@ class OidcAdmission:
         with self._submit_lock:
             at = self._host.now()
             person = check_token(token, keys, require_readable(state.settings), params, at=at).person
-            if not self._is_already_requested(params, token):
-                files[TOKEN_FILE] = token
-                attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
-                request = _draft_request(params, person, attached, state, at)
-                self._host.submit(sign_payload(write_payload(request), self._key), [*attached.values()])
+            existing, is_logged = self._find_existing(params, token)
+            if existing is not None:
+                return None if is_logged else existing
+            files[TOKEN_FILE] = token
+            attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
+            payload = write_payload(_draft_request(params, person, attached, state, at))
+            self._host.submit(sign_payload(payload, self._key), [*attached.values()])
+            return read_payload(payload, Request).digest
 
-    def _is_already_requested(self, params: JobRequestParams, token: bytes) -> bool:
-        """Return whether an identical request from a job is already open or approved.
+    def _find_existing(self, params: JobRequestParams, token: bytes) -> tuple[str | None, bool]:
+        """Return a job's identical open or approved request, if any, and whether the token is in the log.
 
-        Every member can read the tokens in the log. To prevent a replay, such as reopening a rejected
-        request, this method raises ``job.used`` if the token belongs to a request that ended unapproved.
+        Every member can read the tokens in the log, so such a token must not get an upload ticket. To prevent
+        a replay, such as reopening a rejected request, this method raises ``job.used`` if the token belongs
+        only to requests that ended unapproved.
         """
         with self._host.log() as (state, history):
             ceremonies = ceremonies_of(history, params.product, params.version)
             machines = require_readable(state.settings).job_machines
-        for ceremony in reversed(ceremonies):
-            if ceremony.request.signer not in machines:
-                continue
+        existing, is_logged = None, False
+        for ceremony in (ceremony for ceremony in ceremonies if ceremony.request.signer in machines):
             evidence = require_readable(ceremony.notes).evidence
             token_digests = [file.attachment for file in evidence if file.name == TOKEN_FILE]
             for attachment in self._host.attachments(token_digests).values():
                 claims = _read_claims(attachment.content)
+                is_logged |= claims == _read_claims(token)
                 if ceremony.ending in (None, EndReason.COMMITTED) and claims["aud"] == params.audience:
-                    return True
-                require(claims != _read_claims(token), "job.used", release=ceremony.release)
-        return False
+                    existing = ceremony.request.digest
+        require(
+            existing is not None or not is_logged, "job.used", release=f"{params.product}@{params.version}"
+        )
+        return existing, is_logged
 
 
 def _read_claims(token: bytes) -> Any:

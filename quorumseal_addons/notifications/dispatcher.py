@@ -50,6 +50,7 @@ MAX_RETRY_DELAY: Final = timedelta(minutes=2)
 
 The delay is short because a veto window can be only a few minutes long.
 """
+_UPLOAD_POLL_INTERVAL: Final = timedelta(seconds=2)
 _POLICY: Final = "the policy"
 _INITIAL_COMMITS: Final = 100
 """The number of recent commit entries in which a new channel looks for active holds and break-glass."""
@@ -201,6 +202,12 @@ class ChannelDispatcher:
             )
             events = ReleaseEvents(record, ceremonies, state, history)
             notifications = list(events.draw())
+        # Approvers are invited once they can download the files. Urgent requests never wait.
+        regular = (ceremony for ceremony in ceremonies if ceremony.request.action is Action.RELEASE)
+        uploading = {ceremony.request.digest for ceremony in regular if self._host.is_uploading(ceremony)}
+        for index, notification in enumerate(notifications):
+            if notification.kind == "decide" and notification.about in uploading:
+                notifications[index] = replace(notification, at=now + _UPLOAD_POLL_INTERVAL)
         self._send(release, notifications, state, since, now)
         coming = [notification.at for notification in notifications if notification.at > now]
         return (

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements ``quorumseal request``, which requests a release. ``break-glass`` reuses most of this module."""
 
+import os
 import re
 from argparse import ArgumentParser, ArgumentTypeError
 from collections import Counter
@@ -12,7 +13,7 @@ from quorumseal.addon_api.hooks import JOB_REQUESTER
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.local_copies import HashedFile
 from quorumseal.cli.options import read_name
-from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
@@ -21,6 +22,7 @@ from quorumseal.rules.file_names import check_names
 from quorumseal.rules.statement_notes import request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal.wire.artifact_transfer import MAX_FILE_BYTES
 from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.requests.drafts import RequestParams
@@ -36,8 +38,9 @@ from signer_agent.review.local_artifacts import (
 from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
-Request approval for a release. If the policy allows requesters to approve
-their own requests, the same confirmation also signs your approval.
+Request approval for a release, and upload its files to the coordinator. If the
+policy allows requesters to approve their own requests, the same confirmation
+also signs your approval. To resume an upload, run the same command again.
 
   quorumseal request widget@1.0 widget.tar.gz
   quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
@@ -60,6 +63,7 @@ class ReleaseRequestOptions(NewRequestOptions):
     image: list[str]
     evidence: list[str]
     download: str | None
+    no_upload: bool
     waive: list[str]
 
 
@@ -96,6 +100,7 @@ def add_release_options(parser: ArgumentParser) -> None:
     add_list("--image", metavar="IMAGE", help="include a container image that you have already pushed")
     add_list("--evidence", metavar="FILE", help="attach a file as evidence, such as a test report")
     add("--download", type=_read_url, metavar="URL", help="a base URL where approvers can download the files")
+    add("--no-upload", action="store_true", help="do not upload the files to the coordinator")
     add_list("--waive", type=read_name, metavar="CHECK", help="request approval without this required check")
 
 
@@ -125,9 +130,10 @@ def request_release(
     """
     release = options.release or parse_release("")
     with open_context(options) as context, private_directory() as directory:
-        download = options.download
+        download, uploads = options.download, {}
         if options.files or options.image:
             files, artifacts = _collect_artifacts(options)
+            uploads = {} if context.agent.is_air_gapped else _select_uploads(options, files)
         else:
             earlier = _find_earlier_request(context, release).request
             artifacts = earlier.artifacts
@@ -145,6 +151,7 @@ def request_release(
             waivers=frozenset(options.waive),
             lift=lift,
             on_behalf_of=person,
+            uploads=uploads,
         )
         return submit_request(
             context, params, files, ApprovalOptions.of(options), directory, no_approve=options.no_approve
@@ -158,9 +165,7 @@ def _request_as_job(options: Options) -> int:
         *(options.source, options.out),
     ))  # fmt: skip
     if has_more or not (options.release and (options.files or options.image)):
-        reason = (
-            "A CI job must give a release with files or images, and can add only --evidence and --download"
-        )
+        reason = "A CI job needs a release and files, and can add only --evidence, --download, or --no-upload"
         raise UserFacingError("usage.arguments", reason, "For other options, a person must make the request.")
     files, artifacts = _collect_artifacts(options)
     check_approvable(files, None)
@@ -168,6 +173,7 @@ def _request_as_job(options: Options) -> int:
         options.release,
         artifacts,
         gather_evidence(options.evidence),
+        uploads=_select_uploads(options, files),
         download=options.download,
         address=None if options.print_audience else options.as_job,
         as_json=options.json,
@@ -186,6 +192,17 @@ def _collect_artifacts(options: ReleaseRequestOptions) -> tuple[LocalArtifacts, 
     artifacts = (*in_images, *(file.artifact for file in files.hashed))
     _check_unique_names(artifacts)
     return files, artifacts
+
+
+def _select_uploads(options: ReleaseRequestOptions, files: LocalArtifacts) -> dict[bytes, str]:
+    """Return the paths of the files to upload by their hashes.
+
+    Only files from the command line are ever uploaded. A command that repeats an earlier request could
+    otherwise disclose embargoed files that were first requested with ``--no-upload``.
+    """
+    uploads = {} if options.no_upload else {file.sha256: file.path for file in files.hashed}
+    require(all(os.path.getsize(path) <= MAX_FILE_BYTES for path in uploads.values()), "storage.file_size")
+    return uploads
 
 
 def _check_unique_names(artifacts: Sequence[Subject]) -> None:

@@ -28,6 +28,7 @@ from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote, visible
+from quorumseal.wire.artifact_transfer import upload_release
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.releases.release_argument import ReleaseId, describe_request
@@ -107,17 +108,18 @@ def submit_request(
         not no_approve and can_approve_own_request(agent, request) and not approved_roles(agent, request)
     )
     if earlier is not None and not approves:
-        result = f"You have already requested {subject}."
-        return context.finish(params.release, result, {"request": request.digest})
+        return _finish(context, params, request, f"You have already requested {subject}.")
 
     review = review_request(agent, request, files, params.evidence, directory)
     draw_request(context.screen, request, params.reason, agent.state, review.findings)
     check_approvable(files, None)
+    if params.uploads:
+        context.screen.line()
+        context.screen.line("The files will be uploaded. To keep them from the coordinator, add --no-upload.")
     if not approves:
         context.screen.line()
         confirm(yes=options.yes)
-        request = send_request(agent, draft)
-        return context.finish(params.release, f"You requested {subject}.", {"request": request.digest})
+        return _finish(context, params, send_request(agent, draft), f"You requested {subject}.")
 
     approval = confirm_checks(context, draft_approval(agent, request, options), review, options)
     noun, roles = _NOUNS.get(request.action, request.action), describe_approval([approval])
@@ -133,6 +135,14 @@ def submit_request(
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
     sign_approval(agent, approval, review, comment if review.warnings else None)
     result = f"You requested and approved {subject}{describe_accepted_warnings(review.warnings)}."
+    return _finish(context, params, request, result)
+
+
+def _finish(context: CommandContext, params: RequestParams, request: Request, result: str) -> int:
+    """Upload the files and show the result. The upload comes last, so that it cannot block a signature."""
+    if params.uploads:
+        upload_release(context.agent.transport, request.digest, params.uploads)
+        result += f" The coordinator has its {count_text(len(params.uploads), 'file')}."
     return context.finish(params.release, result, {"request": request.digest})
 
 

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from quorumseal.errors import QuorumsealError
+from quorumseal.errors import CoordinatorError, QuorumsealError
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -17,7 +17,14 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_state import append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease, Transport
+from quorumseal.wire.artifact_transfer import CHUNK_BYTES
+from quorumseal.wire.transport import (
+    ArtifactChunk,
+    LogPage,
+    PendingPolicyChanges,
+    PublishedRelease,
+    Transport,
+)
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
 from tests.harness.documents import HOUR
@@ -52,6 +59,7 @@ class FakeTransport:
         self.calls: list[str] = []
         self.cosigned: list[bytes] = []
         self.attachments: dict[str, Attachment] = {}
+        self.artifacts: dict[bytes, bytes] = {}
         self.proposals: list[Proposal] = []
         self.is_down = False
         self.change_page: Callable[[LogPage], LogPage] = lambda page: page
@@ -102,6 +110,18 @@ class FakeTransport:
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         self._count("attachments")
         return {digest: self.attachments[digest] for digest in digests if digest in self.attachments}
+
+    def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:  # noqa: ARG002
+        self._count("upload")
+        stored = self.artifacts.get(sha256, b"")
+        self.artifacts[sha256] = stored + chunk.data if offset == len(stored) else stored
+        return len(self.artifacts[sha256])
+
+    def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
+        self._count("download")
+        if (data := self.artifacts.get(sha256)) is None:
+            raise CoordinatorError("storage.missing")
+        return ArtifactChunk(size=len(data), data=data[offset : offset + CHUNK_BYTES])
 
     def get_published(self, request: str | None) -> PublishedRelease:
         raise QuorumsealError("ceremony.unknown", request=request or "")

@@ -7,11 +7,14 @@ The members and the policy are those of ``in_memory_org``.
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Self
 
 import grpc
 import pytest
 
+from coordinator.artifacts.service import ArtifactService, ArtifactSettings
 from coordinator.grpc_api.api_server import ApiServer
 from coordinator.membership.operator_changes import invite
 from coordinator.process.clock import LogClock
@@ -64,10 +67,12 @@ class GrpcOrg(ExitStack):
     """A running gRPC server with its log writer. Use the object as a context manager.
 
     ``changes`` overrides fields of the server's ``Limits``. If ``founded`` is false, the log starts without a
-    policy.
+    policy. ``artifacts`` overrides fields of the ``ArtifactSettings``.
     """
 
-    def __init__(self, database: str, *, founded: bool = True, **changes: Any) -> None:
+    def __init__(
+        self, database: str, *, founded: bool = True, artifacts: dict[str, int] | None = None, **changes: Any
+    ) -> None:
         super().__init__()
         self.storage = self.enter_context(closing(Storage(database, "acme", create=True)))
         self.writer = Writer(self.storage, lambda: [secret("log"), secret("log/2")], clock=LogClock())
@@ -78,9 +83,15 @@ class GrpcOrg(ExitStack):
             self.writer.run(lambda batch: batch.state_machine.adopt_policy(first_proposal(at=now()))).result()
         self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
+        self.artifact_directory = Path(self.enter_context(TemporaryDirectory()))
+        settings = ArtifactSettings(
+            directory=self.artifact_directory, **{"min_free_mib": 0, **(artifacts or {})}
+        )
+        self.artifacts = ArtifactService(self.writer, settings)
         self.api = ApiServer(
             self.writer,
             BundleWriter(self.writer, ()).get_published,
+            artifacts=self.artifacts,
             listen="127.0.0.1:0",
             tls=lambda: (TLS.certificate, TLS.key),
             find_handler=self.handlers.get,

@@ -107,6 +107,9 @@ class FakeHost:
     def proposals(self) -> Sequence[Proposal]:
         return self.org.proposed
 
+    def is_uploading(self, _: object) -> bool:
+        return False
+
     def has_published(self, _: str) -> bool:
         return self.org.has_room
 

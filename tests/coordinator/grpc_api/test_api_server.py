@@ -47,7 +47,11 @@ def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg
     def server(listen: str) -> ApiServer:
         published = BundleWriter(served.writer, ()).get_published
         return ApiServer(
-            served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key)
+            served.writer,
+            published,
+            artifacts=served.artifacts,
+            listen=listen,
+            tls=lambda: (shown[0].certificate, shown[0].key),
         )
 
     assert "Another program is already listening" in str(error_of(server(served.address).start))

@@ -25,6 +25,7 @@ from urllib.parse import unquote
 
 from google.protobuf.json_format import Parse, ParseError
 
+from coordinator.artifacts.service import ArtifactService, ArtifactSettings
 from coordinator.grpc_api.callers import Authenticator, ConcurrencySlot
 from coordinator.grpc_api.dispatch import CallDispatcher
 from coordinator.grpc_api.servicer import CoordinatorServicer
@@ -187,8 +188,10 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
 
     ThresholdKeyManager(site.host)
     admission, limits = OidcAdmission(site.host, secret("ci")), Limits(auth_failure_seconds=0)
+    # This path can never be a directory, so no input is ever written to the disk.
+    artifacts = ArtifactService(site.writer, ArtifactSettings(directory=Path(os.devnull)))
     answers = CoordinatorServicer(
-        site.writer, site.membership, site.host.published, site.host.handlers.get, limits
+        site.writer, site.membership, site.host.published, site.host.handlers.get, limits, artifacts
     )
     calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: admission.admit), limits)
     handler: Any = calls._handler(_METHODS[method], answers.by_call[method])

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Derives from the log which files the coordinator must keep. All other files can be deleted."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules import index_keys
+from quorumseal.rules.approval_renewal import find_interrupted
+from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.release_validity import Validity, validity_of
+
+_KEPT_BASELINES: Final = 2
+"""The older one becomes the baseline if the newer one is revoked, or if its version is requested again."""
+_MAX_BASELINE_CANDIDATES: Final = 10
+"""Agents look no further back than this for a baseline."""
+
+
+def hashes_of(request: Request) -> list[bytes]:
+    """Return the hashes of the files that a request asks to release. Container images are never stored."""
+    files = (artifact for artifact in request.artifacts if request.action.releases and artifact.uri is None)
+    return [artifact.digest.sha256 for artifact in files]
+
+
+def find_unapproved(state: LogState, history: LogHistory, *, at: datetime) -> dict[str, list[bytes]]:
+    """Map each requester to the files of their open requests and of those that a policy change ended."""
+    interrupted = (ceremony for ceremony, _ in find_interrupted(state, history, at=at))
+    found = defaultdict[str, list[bytes]](list)
+    for ceremony in (*interrupted, *state.open_ceremonies.values()):
+        found[ceremony.request.signer] += hashes_of(ceremony.request)
+    return found
+
+
+class ApprovedFiles:
+    """Finds the files of recently approved releases and of diff baselines, without rereading the log."""
+
+    def __init__(self, keep: timedelta) -> None:
+        self._keep = keep
+        self._position = 0
+        self._approved_at: dict[bytes, datetime] = {}
+        self._baselines: tuple[object, set[bytes]] = (None, set())
+
+    def find(self, state: LogState, history: LogHistory, *, at: datetime) -> set[bytes]:
+        """Return the hashes of the approved files that must be kept at this time."""
+        oldest = at - self._keep
+        for commit in history.find(index_keys.COMMITS, newest=max(1, state.size - self._position)):
+            if commit.position >= self._position and commit.entry.at > oldest:
+                logged = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
+                request = read_payload(read_body(logged.entry, Envelope).payload, Request)
+                self._approved_at |= dict.fromkeys(hashes_of(request), commit.entry.at)
+        self._position = state.size
+        self._approved_at = {digest: time for digest, time in self._approved_at.items() if time > oldest}
+        version = (state.witness_state.head, state.policy.digest, at.date())
+        if self._baselines[0] != version:
+            products = {product for rule in state.policy.rules for product in rule.products}
+            found = (_find_baselines(product, state, history, at) for product in products)
+            self._baselines = version, set[bytes]().union(*found)
+        return self._approved_at.keys() | self._baselines[1]
+
+
+def _find_baselines(product: str, state: LogState, history: LogHistory, at: datetime) -> Iterator[bytes]:
+    """Yield the files of a product's newest valid releases, and of any newer ones that may become valid."""
+    versions = set()
+    for commit in reversed(history.find(index_keys.released(product), newest=_MAX_BASELINE_CANDIDATES)):
+        ceremony = load_ceremony(history, commit.entry.ceremony or "")
+        condition = validity_of(ceremony, state, history, at=at).condition
+        if condition is not Validity.REVOKED:
+            yield from hashes_of(ceremony.request)
+        if condition is Validity.GOOD:
+            versions.add(ceremony.request.version)
+        if len(versions) == _KEPT_BASELINES:
+            return

@@ -1,0 +1,222 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Accepts uploads, serves downloads, and deletes the files that are no longer needed.
+
+The main threat is a full disk, which would stop vetoes and revocations. Three rules prevent it:
+
+* Quotas are computed from what is stored, so a restart does not reset them.
+* Files that are no longer needed are deleted before another chunk is accepted, so a requester gains nothing
+  by canceling requests.
+* No chunk is accepted if the rest of its file would leave too little free space.
+
+A partial upload is the file ``partial/UPLOADER/REQUEST.HASH``, which no other uploader can corrupt. It moves
+to the store only after its hash has been verified.
+"""
+
+import hashlib
+import logging
+import shutil
+import threading
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Final
+
+from coordinator.artifacts.retention import ApprovedFiles, find_unapproved, hashes_of
+from coordinator.artifacts.store import ArtifactStore, DirectoryStore
+from coordinator.membership.members import Caller
+from coordinator.process.limits import MIB
+from coordinator.process.threads import Worker
+from coordinator.writer.writer import Writer
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import Frozen
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.wire.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES
+from quorumseal.wire.transport import ArtifactChunk
+
+MAX_PARTIAL_AGE: Final = timedelta(days=1)
+MAX_UPLOAD_PAUSE: Final = timedelta(minutes=1)
+"""After this long without a chunk, notifications no longer wait for the upload."""
+MAX_NOTIFICATION_DELAY: Final = timedelta(minutes=30)
+_SWEEP_SECONDS: Final = 10.0
+_log = logging.getLogger(__name__)
+
+
+class ArtifactSettings(Frozen):
+    """The ``[artifacts]`` table of ``coordinator.toml``."""
+
+    directory: Path
+    max_release_mib: int = 16 << 10
+    max_unapproved_mib: int = 16 << 10
+    """The quota of each requester. All CI jobs that share a machine signer are one requester."""
+    min_free_mib: int = 2 << 10
+    keep_days: int = 90
+
+    def open_store(self) -> ArtifactStore:
+        """Return the store for complete files."""
+        return DirectoryStore(self.directory / "sha256")
+
+
+class ArtifactService:
+    """The coordinator's thread-safe artifact storage. Start ``sweeper`` to delete files in the background."""
+
+    def __init__(self, writer: Writer, settings: ArtifactSettings) -> None:
+        self._writer, self._settings, self._store = writer, settings, settings.open_store()
+        self._partials = settings.directory / "partial"
+        self._approved_files = ApprovedFiles(timedelta(days=settings.keep_days))
+        self._lock = threading.Lock()
+        """Protects the results of the last sweep, which are the next four attributes."""
+        self._swept: object = None
+        self._sizes: dict[bytes, int] = {}
+        self._approved: set[bytes] = set()
+        self._unapproved: dict[str, list[bytes]] = {}
+        self._uploader_locks = defaultdict[str, threading.Lock](threading.Lock)
+        self._last_chunk_at: dict[str, datetime] = {}
+        self.sweeper = Worker("artifact cleanup", self.sweep)
+
+    def read(self, caller: Caller, digest: bytes, offset: int) -> ArtifactChunk:
+        """Return one chunk of a file. Auditors get none, because the operator alone can invite them."""
+        require(caller.is_listed, "storage.not_allowed")
+        with _reporting_failures():
+            chunk = self._store.read(digest, offset, CHUNK_BYTES)
+        if chunk is None:
+            raise QuorumsealError("storage.missing")
+        return chunk
+
+    def write(
+        self, caller: Caller, ceremony: CeremonyState, digest: bytes, offset: int, chunk: ArtifactChunk
+    ) -> int:
+        """Append a chunk to an upload, and return how many bytes of the file the coordinator now has.
+
+        A chunk with the wrong offset is ignored, which makes the call idempotent. If the file is already
+        stored, its hash is verified, so that uploading it again repairs a damaged copy.
+        """
+        request = ceremony.request
+        uploader = _identify_uploader(caller, ceremony)
+        require(digest in hashes_of(request), "storage.unnamed")
+        require(offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.file_size")
+        partial = self._partials / uploader / f"{request.digest.removeprefix('sha256:')}.{digest.hex()}"
+        with self._uploader_locks[uploader], _reporting_failures():
+            self.sweep()
+            self._last_chunk_at[request.digest] = self._writer.clock.now()
+            if digest in self._sizes and self._is_intact(digest):
+                return chunk.size
+            received = partial.stat().st_size if partial.exists() else 0
+            if received > chunk.size:
+                partial.unlink()
+                return 0
+            for directory in (self._settings.directory, self._partials, partial.parent):
+                directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            self._check_room(ceremony, digest, partial, chunk.size, chunk.size - received)
+            with partial.open("ab") as file:
+                received += file.write(chunk.data if offset == received else b"")
+            if received == chunk.size:
+                self._complete(partial, digest, chunk.size)
+            return received
+
+    def is_uploading(self, ceremony: CeremonyState) -> bool:
+        """Return whether an open request lacks files whose upload is in progress or may be about to start."""
+        now, requested_at = self._writer.clock.now(), ceremony.chain[0].entry.at
+        active_at = self._last_chunk_at.get(ceremony.request.digest, requested_at)
+        is_active = now < min(active_at + MAX_UPLOAD_PAUSE, requested_at + MAX_NOTIFICATION_DELAY)
+        return is_active and not all(digest in self._sizes for digest in hashes_of(ceremony.request))
+
+    def sweep(self) -> float:
+        """Delete the files that are no longer needed, and return the seconds until the next sweep."""
+        with self._lock, _reporting_failures():
+            head, now = self._writer.head, self._writer.clock.now()
+            if head is None or not self._writer.is_serving:
+                return _SWEEP_SECONDS
+            state = head.state
+            version = (*state.open_ceremonies, state.witness_state.head, state.policy.digest, f"{now:%F %R}")
+            if version == self._swept:
+                return _SWEEP_SECONDS
+            # The log's time is used, so that a wrong system clock cannot delete approved files.
+            with self._writer.storage.reading(state.size) as history:
+                self._approved = self._approved_files.find(state, history, at=state.witness_state.at)
+                self._unapproved = find_unapproved(state, history, at=state.witness_state.at)
+            sizes = self._store.list()
+            needed = self._approved.union(
+                *(self._within_quota(files, sizes) for files in self._unapproved.values())
+            )
+            for digest in sizes.keys() - needed:
+                self._store.delete(digest)
+                del sizes[digest]
+            names, oldest = {f".{digest.hex()}" for digest in needed}, (now - MAX_PARTIAL_AGE).timestamp()
+            for partial in self._partials.glob("*/*"):
+                with suppress(FileNotFoundError):  # Its upload has just been completed.
+                    if partial.suffix not in names or partial.stat().st_mtime < oldest:
+                        partial.unlink()
+            for request in self._last_chunk_at.keys() - state.open_ceremonies.keys():
+                del self._last_chunk_at[request]
+            self._sizes, self._swept = sizes, version
+        return _SWEEP_SECONDS
+
+    def _within_quota(self, digests: Iterable[bytes], sizes: dict[bytes, int]) -> Iterator[bytes]:
+        """Yield as many of a requester's unapproved files as fit in the quota, starting with the oldest.
+
+        Otherwise, an accomplice could keep any amount of data stored by naming it in their own requests.
+        """
+        room = self._settings.max_unapproved_mib * MIB
+        for digest in dict.fromkeys(digests):
+            room -= 0 if digest in self._approved else sizes.get(digest, 0)
+            if room >= 0:
+                yield digest
+
+    def _check_room(
+        self, ceremony: CeremonyState, digest: bytes, partial: Path, size: int, rest: int
+    ) -> None:
+        settings, request = self._settings, ceremony.request
+        with self._lock:
+            require(not ceremony.is_committed or digest in self._approved, "storage.expired")
+            in_release = size + self._total(hashes_of(request))
+            unapproved = self._total({*self._unapproved.get(partial.parent.name, ())} - self._approved)
+            unapproved += rest + sum(path.stat().st_size for path in partial.parent.iterdir())
+        require(in_release <= settings.max_release_mib * MIB, "storage.release_size")
+        require(unapproved <= settings.max_unapproved_mib * MIB, "storage.quota")
+        require(shutil.disk_usage(partial.parent).free - rest >= settings.min_free_mib * MIB, "storage.full")
+
+    def _total(self, digests: Iterable[bytes]) -> int:
+        return sum(self._sizes.get(digest, 0) for digest in set(digests))
+
+    def _complete(self, partial: Path, digest: bytes, size: int) -> None:
+        with partial.open("rb") as file:
+            if hashlib.file_digest(file, "sha256").digest() != digest:
+                partial.unlink()
+                raise QuorumsealError("storage.wrong_upload")
+        self._store.put(digest, partial)
+        with self._lock:
+            self._sizes[digest] = size
+
+    def _is_intact(self, digest: bytes) -> bool:
+        """Return whether the stored copy of a file has the right hash, and delete the copy if it does not."""
+        hashed, offset = hashlib.sha256(), 0
+        while (chunk := self._store.read(digest, offset, CHUNK_BYTES)) and chunk.data:
+            hashed.update(chunk.data)
+            offset += len(chunk.data)
+        if chunk is not None and hashed.digest() == digest:
+            return True
+        with self._lock:
+            self._store.delete(digest)
+            self._sizes.pop(digest, None)
+        return False
+
+
+def _identify_uploader(caller: Caller, ceremony: CeremonyState) -> str:
+    """Return the signer whose quota an upload uses, or raise an error if the caller may not upload."""
+    request = ceremony.request
+    has_ticket = caller.ticket_for == request.digest
+    may_upload = caller.is_listed and (ceremony.is_committed or caller.name == request.signer)
+    require(has_ticket or may_upload, "storage.not_allowed")
+    require(ceremony.ending is None or ceremony.is_committed, "storage.ended")
+    return request.signer if has_ticket else caller.name
+
+
+@contextmanager
+def _reporting_failures() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        _log.warning("The artifact storage failed: %s", error)
+        raise QuorumsealError("storage.failed") from None

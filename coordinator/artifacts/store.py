@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The interface for storing complete files by their SHA-256 hash, and its implementation for a directory.
+
+Files are named only by their hashes, so a hostile artifact name never reaches a file system.
+"""
+
+import os
+from pathlib import Path
+from typing import Protocol
+
+from quorumseal.wire.transport import ArtifactChunk
+
+
+class ArtifactStore(Protocol):
+    """Thread-safe storage for complete files. Each method raises ``OSError`` if the storage fails."""
+
+    def put(self, digest: bytes, path: Path) -> None:
+        """Move a verified local file into the store atomically, replacing any file with the same digest."""
+
+    def read(self, digest: bytes, offset: int, length: int) -> ArtifactChunk | None:
+        """Return up to ``length`` bytes of a file and its total size, or None if the file is not stored."""
+
+    def delete(self, digest: bytes) -> None:
+        """Delete a file if it is stored."""
+
+    def list(self) -> dict[bytes, int]:
+        """Return the size of every stored file by its digest."""
+
+
+class DirectoryStore:
+    """An ``ArtifactStore`` in a directory. The files given to ``put`` must be on the same file system."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+
+    def put(self, digest: bytes, path: Path) -> None:
+        self._directory.mkdir(mode=0o700, exist_ok=True)
+        with path.open("r+b") as file:
+            os.fsync(file.fileno())
+        path.replace(self._directory / digest.hex())
+
+    def read(self, digest: bytes, offset: int, length: int) -> ArtifactChunk | None:
+        try:
+            with (self._directory / digest.hex()).open("rb") as file:
+                size = os.fstat(file.fileno()).st_size
+                file.seek(min(offset, size))
+                return ArtifactChunk(size=size, data=file.read(length))
+        except FileNotFoundError:
+            return None
+
+    def delete(self, digest: bytes) -> None:
+        (self._directory / digest.hex()).unlink(missing_ok=True)
+
+    def list(self) -> dict[bytes, int]:
+        files = self._directory.glob("[0-9a-f]" * 64)
+        return {bytes.fromhex(path.name): path.stat().st_size for path in files}
