@@ -31,3 +31,13 @@ check_distinct_names() { # FILE...: Refuses files from different directories tha
     twice=$(printf '%s\n' "${@##*/}" | LC_ALL=C sort | LC_ALL=C uniq -d)
     [ -z "$twice" ] || refuse "Several files are named $twice. Narrow the target's files in the policy."
 }
+
+npm_tag() { # Prints the dist-tag of this release. Only the highest version may become "latest".
+    if [ -n "${QUORUMSEAL_LATEST:-}" ]; then
+        echo latest
+    elif [[ $QUORUMSEAL_VERSION = *-* ]]; then
+        echo next
+    else
+        echo maintenance
+    fi
+}

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Uploads wheels and source distributions to PyPI, or to another Python package index, with twine.
+
+The address and the token come from ``~/.pypirc``. A file counts as delivered only when the index serves its
+exact bytes. twine's ``--skip-existing`` is no substitute, because it also accepts a file with other bytes.
+
+One token can often upload several projects. The script therefore refuses a file that names another project or
+version, so that the approvers of one product cannot be tricked into releasing another.
+"""
+
+import hashlib
+import html
+import os
+import re
+import sys
+import time
+import zipfile
+from argparse import ArgumentParser
+from typing import Final, NoReturn
+from urllib.parse import unquote, urljoin, urlsplit
+
+try:
+    import requests
+    from packaging.metadata import parse_email
+    from packaging.utils import canonicalize_name, parse_sdist_filename, parse_wheel_filename
+    from twine.exceptions import TwineException
+    from twine.package import PackageFile
+    from twine.repository import Repository
+    from twine.settings import Settings
+except ModuleNotFoundError:
+    sys.exit("Failed: twine is not installed. To add it, run: pipx inject quorumseal twine")
+
+_TIMEOUT_SECONDS: Final = 60
+_WAITS_SECONDS: Final = (0, 1, 2, 5, 10, 30, 60, 60, 120)
+"""The pauses before looking for an uploaded file, which an index's cache can hide for a while."""
+
+
+def _refuse(reason: str) -> NoReturn:
+    sys.stderr.write(f"Refused: {reason} Nothing was changed.\n")
+    sys.exit(os.EX_DATAERR)
+
+
+def _read_package(path: str, project: str, version: str) -> PackageFile:
+    """Return a package whose file name and metadata both name this project and version, or refuse it."""
+    name = path.rpartition("/")[2]
+    try:
+        package = PackageFile.from_filename(path, None)
+        metadata = [package.metadata]
+        if name.endswith(".whl"):
+            named = parse_wheel_filename(name)[:2]
+            # twine reads the first file that is called METADATA, which can be a decoy. pip reads these files.
+            with zipfile.ZipFile(path) as wheel:
+                members = (m for m in wheel.infolist() if re.fullmatch(r"[^/]+-info/METADATA", m.filename))
+                metadata += [parse_email(wheel.read(member))[0] for member in members]
+        else:
+            named = parse_sdist_filename(name)
+    except Exception as error:  # A hostile archive can make its reader raise almost any exception.
+        _refuse(f"{name} is not a valid wheel or source distribution: {str(error)!a}.")
+    for claim in (named, *((fields.get("name", ""), fields.get("version")) for fields in metadata)):
+        if (canonicalize_name(claim[0]), str(claim[1])) != (project, version):
+            _refuse(f"{name} says that it is {f'{claim[0]} {claim[1]}'!a}, and not {project} {version}.")
+    return package
+
+
+def _fetch(repository: Repository, url: str, *, allow_redirects: bool) -> requests.Response:
+    """Start a download. The token goes only to the upload server, because an index can link to any host."""
+    session = repository.session
+    get = session.get if urlsplit(url)[:2] == urlsplit(repository.url)[:2] else requests.get
+    options = {"verify": session.verify, "allow_redirects": allow_redirects, "stream": True}
+    response = get(url, headers={"Accept": "text/html"}, timeout=_TIMEOUT_SECONDS, **options)
+    if response.status_code != requests.codes.not_found:
+        response.raise_for_status()
+    return response
+
+
+def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[str]:
+    """Download every file of this name that a project's page links to, and return their SHA-256 hashes."""
+    # A private index may redirect an unknown project to a public index, whose files prove nothing.
+    listing = _fetch(repository, page, allow_redirects=False)
+    hashes = set()
+    for link in re.findall(r"""href=["']([^"'#]+)""", listing.text):
+        url = urljoin(page, html.unescape(link))
+        if listing.status_code == requests.codes.ok and unquote(urlsplit(url).path).endswith(f"/{name}"):
+            download, digest = _fetch(repository, url, allow_redirects=True), hashlib.sha256()
+            download.raise_for_status()
+            for chunk in download.iter_content(1 << 20):
+                digest.update(chunk)
+            hashes.add(digest.hexdigest())
+    return hashes
+
+
+def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
+    """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
+    missing = []
+    for package in packages:
+        served = _fetch_served_hashes(repository, page, package.basefilename)
+        if served - {package.sha2_digest}:
+            _refuse(f"The index has {package.basefilename} with other bytes. Find out who uploaded it.")
+        if not served:
+            missing.append(package)
+    # Wheels go first, because installers would build from source while the index has only the sdist.
+    for package in sorted(missing, key=lambda package: package.filetype):
+        repository.upload(package).raise_for_status()
+        for seconds in _WAITS_SECONDS:
+            time.sleep(seconds)
+            if served := _fetch_served_hashes(repository, page, package.basefilename):
+                break
+        if served != {package.sha2_digest}:
+            sys.exit(f"Failed: The index does not serve {package.basefilename} as it was uploaded.")
+
+
+def main() -> None:
+    """Check the files in ``sys.argv``, and upload them."""
+    parser = ArgumentParser(prog="quorumseal-target pypi", allow_abbrev=False)
+    parser.add_argument("--repository", default="pypi", help="the section of ~/.pypirc (default: pypi)")
+    parser.add_argument("--index", help="the URL that pip reads, if it is not the upload URL plus simple/")
+    parser.add_argument("--check", action="store_true", help="check the files without uploading them")
+    parser.add_argument("project", type=canonicalize_name)
+    parser.add_argument("files", nargs="+")
+    options, version = parser.parse_intermixed_args(), os.environ["QUORUMSEAL_VERSION"]
+    packages = [_read_package(path, options.project, version) for path in options.files]
+    if len({package.basefilename for package in packages}) < len(packages):
+        _refuse("Several files have the same name. Narrow the target's files in the policy.")
+    if options.check:
+        return
+    # The messages omit the text of network errors, because that text can contain a URL with a password.
+    try:
+        settings = Settings(
+            repository_name=options.repository, non_interactive=True, disable_progress_bar=True
+        )
+        repository = settings.create_repository()
+        # PyPI accepts uploads at upload.HOST/legacy/ and serves HOST/simple/. Most others append simple/.
+        site = re.sub(r"//(?:upload\.)?([^/]+)/legacy$", r"//\1", repository.url.rstrip("/"))
+        _deliver(
+            repository, f"{(options.index or f'{site}/simple').rstrip('/')}/{options.project}/", packages
+        )
+    except TwineException as error:
+        sys.exit(f"Failed: Check the [{options.repository}] section of ~/.pypirc. twine says: {error}")
+    except requests.RequestException as error:
+        if error.response is None:
+            sys.exit(f"Failed: The index cannot be reached ({type(error).__name__}). A retry is safe.")
+        answer = f"{error.response.status_code} {error.response.reason!a}"
+        sys.exit(f"Failed: The index responded with {answer}. For 401 or 403, check the token in ~/.pypirc.")
+    sys.stdout.write(f"The index serves {options.project} {version} with the approved bytes.\n")
+
+
+if __name__ == "__main__":
+    main()
