@@ -83,7 +83,7 @@ def take_pictures(team: ProcessOrg, browser: Browser, directory: Path) -> None:
     create_organization(team, dashboard, phone)
     request_release(team, "2.3.1", "The first release.")
     for name in ("alice", "bob", "dan"):
-        team.run(name, "approve widget@2.3.1 --accept-warnings baseline-missing --reason First. --yes")
+        team.run(name, "approve widget@2.3.1 --yes")
     reason, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
     request = request_release(team, "2.4.0", reason, failed, postinstall="node scripts/setup.js")
 

@@ -23,7 +23,7 @@ MISSING_FINDINGS: Final = Finding(
     code="findings-missing", mark=Severity.CRITICAL, says="The signed findings are missing or unreadable"
 )
 REVIEWER_SPECIFIC_WARNINGS: Final = frozenset(
-    {"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
+    {"files-missing", "baseline-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"}
 )
 """Warnings that honest reviewers can differ on, because they depend on the computer or the time of review."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"

@@ -28,7 +28,8 @@ The baseline is the most recent release that a full quorum approved and that is 
 agent's own replica of the log. The baseline's files are identified by digest, and its inventory is always
 computed locally. An inventory from the coordinator or from a colleague could already list the attacker's
 install script, which would then not look new. If the baseline is unavailable, the release is compared with an
-empty inventory. An attacker who removes the baseline therefore causes more findings, not fewer (ADR 17).
+empty inventory. An attacker who removes the baseline therefore causes a warning and keeps every install
+script critical (ADR 17). ``contents.without_baseline`` reassesses the other findings (ADR 42).
 
 Parser differentials
 --------------------

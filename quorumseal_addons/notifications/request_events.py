@@ -189,6 +189,7 @@ _CODES: Final = {
     "code that runs automatically changed": "changed-script changed-run-file other-command other-settings",
     "the code contains a new network address": "new-address package-address",
     "settings for what npm publishes or installs changed": "publish-config package-name npm-settings",
+    "npm would publish another name, version, or tag, or use other settings": "npm-publish",
     "the package's top-level directory changed": "top-directory",
     "files were inspected without a sandbox": "no-sandbox",
     "the release has a new dependency": "new-package",

@@ -54,6 +54,18 @@ jar org.apache.commons:commons-lang3 3.16.0 3.17.0
 jar com.fasterxml.jackson.core:jackson-databind 2.18.2 2.18.3
 jar org.junit.jupiter:junit-jupiter-api 5.11.3 5.11.4
 """
+_HISTORIES = """
+wheel requests 2.32.2 2.32.3 2.32.4 2.32.5
+wheel flask 3.0.3 3.1.0 3.1.1 3.1.2
+wheel urllib3 2.2.3 2.3.0 2.4.0 2.5.0
+wheel click 8.1.7 8.1.8 8.2.0 8.2.1
+wheel pytest 8.3.4 8.3.5 8.4.0 8.4.1
+npm express 4.20.0 4.21.0 4.21.1 4.21.2
+npm axios 1.12.2 1.13.0 1.13.1 1.13.2
+npm chalk 5.3.0 5.4.0 5.4.1 5.5.0
+npm commander 13.0.0 13.1.0 14.0.0 14.0.1
+npm uuid 11.0.3 11.0.4 11.0.5 11.1.0
+"""
 
 
 class Pair(Frozen):
@@ -76,6 +88,10 @@ PAIRS = _read_pairs(_PAIRS)
 """The first four pairs cover all four kinds of package."""
 JAR_PAIRS = _read_pairs(_JAR_PAIRS)
 """These are listed separately, because a jar is used as it is and ``install`` does not apply to it."""
+HISTORIES = [
+    (kind, name, versions) for kind, name, *versions in map(str.split, _HISTORIES.strip().splitlines())
+]
+"""Four consecutive versions of each of ten packages. They were chosen before any results were known."""
 
 
 def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path | None:

@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies, load_ceremony
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
@@ -39,6 +39,24 @@ def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
             if _validity_of(agent, ceremony) in (Validity.GOOD, Validity.AWAITS_WITNESS):
                 return ceremony
     return None
+
+
+def is_first_release(agent: Agent, request: Request) -> bool:
+    """Return whether the agent's copy of the log rules out that the product was released before.
+
+    A first release has fewer warnings, so the lack of a baseline is not enough: an attacker could put earlier
+    releases on hold, or wait for a new log that does not have their entries. A malicious coordinator could
+    also withhold the approval of a request, so a request for another version counts unless it was rejected.
+    """
+    history, product = agent.history, request.product
+    released = (last.digest for last in last_releases(history, product))
+    if agent.state.inherited.outcomes or any(digest != request.digest for digest in released):
+        return False
+    versions = {
+        ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))
+    }
+    others = (ceremonies_of(history, product, version) for version in versions - {request.version})
+    return all(ceremony.objectors for ceremonies in others for ceremony in ceremonies)
 
 
 def approved_releases(history: LogHistory, release: ReleaseId) -> list[CeremonyState]:

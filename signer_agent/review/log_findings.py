@@ -15,8 +15,8 @@ from unicodedata import normalize
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Request
-from quorumseal.record.attachment_reader import MISSING_FINDINGS, AttachmentSet
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.record.attachment_reader import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT, AttachmentSet
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
@@ -63,7 +63,7 @@ def findings_from_log(request: Request, context: RequestContext, *, at: datetime
     if not request.action.releases:
         yield from _find_affected_releases(request, context)
         return
-    yield from _find_other_requests(request, context.ceremonies)
+    yield from _find_other_requests(request, context)
     yield from _find_revocations(request, context.revocations, at)
     if not any(ceremony.is_committed and ceremony.request.action.releases for ceremony in context.ceremonies):
         yield from find_suspicious_version(request.version, context.last_versions)
@@ -108,7 +108,8 @@ def find_other_signers_warnings(
 ) -> Iterator[Finding]:
     """Yield findings for the warnings that other signers reported but the local review did not find.
 
-    This turns those warnings into local ones, so that a script that uses ``--yes`` cannot ignore them.
+    This turns those warnings into local ones, so that a script that uses ``--yes`` cannot ignore them. That
+    another signer lacked the previous release is no warning, because it says nothing about the request.
     """
     warnings = (finding for finding in own if finding.is_warning)
     known = {(warning.code, level) for warning in warnings for level in (warning.mark, Severity.WARNING)}
@@ -117,7 +118,7 @@ def find_other_signers_warnings(
         for decision in ceremony.decisions
         for finding in attached.findings(decision.decision)
         if finding.is_warning
-        and finding.code != COLLEAGUE_WARNED
+        and finding.code not in (COLLEAGUE_WARNED, "baseline-missing")
         and (finding.code, finding.mark) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
@@ -132,17 +133,16 @@ def find_other_signers_warnings(
         yield Finding(code=COLLEAGUE_WARNED, mark=severity, says=says, quotes=(", ".join(codes),))
 
 
-def _find_other_requests(request: Request, ceremonies: Iterable[CeremonyState]) -> Iterator[Finding]:
-    releases = (ceremony for ceremony in ceremonies if ceremony.request.action.releases)
+def _find_other_requests(request: Request, context: RequestContext) -> Iterator[Finding]:
+    releases = (ceremony for ceremony in context.ceremonies if ceremony.request.action.releases)
     others = [ceremony for ceremony in releases if ceremony.request.digest != request.digest]
-    rejecting: set[str] = set()
+    unsettled: list[CeremonyState] = []
     for ceremony in others:
         # After a regular release is approved, earlier rejections no longer matter: a full quorum saw them.
         is_settled = ceremony.is_committed and ceremony.request.action is Action.RELEASE
-        rejecting = set() if is_settled else rejecting | ceremony.objectors
-    if rejecting:
-        names = names_text(sorted(rejecting))
-        yield _warning("rejected-before", f"{names} rejected an earlier request for this version")
+        unsettled = [] if is_settled else [*unsettled, ceremony]
+    for ceremony in reversed(unsettled):
+        yield from _find_earlier_rejections(request, ceremony, AttachmentSet(context.attachments))
 
     differing = [ceremony for ceremony in others if set(ceremony.request.artifacts) != set(request.artifacts)]
     replaced = find_superseded(request)
@@ -153,6 +153,29 @@ def _find_other_requests(request: Request, ceremonies: Iterable[CeremonyState]) 
     elif differing:
         says = "An earlier request for this version had different files"
         yield Finding(code="earlier-request", mark=Severity.FACT, says=says)
+
+
+def _find_earlier_rejections(
+    request: Request, earlier: CeremonyState, attached: AttachmentSet
+) -> Iterator[Finding]:
+    """Yield each rejection of an earlier request for the same version, with the reason for it.
+
+    A rejection is a warning if any rejected file is requested again, or if the reason was withheld. Otherwise
+    it is history, because fixing the files is the normal response. An attacker could change one irrelevant
+    byte instead, so the finding is never merely informational, which screens are allowed to hide.
+    """
+    hashes = {subject.digest for subject in request.artifacts}
+    shares_files = any(subject.digest in hashes for subject in earlier.request.artifacts)
+    for decision in (signed.decision for signed in earlier.decisions):
+        if isinstance(decision, Rejection) and decision.signer in earlier.objectors:
+            reason = attached.reason(decision)
+            quotes = (normalize("NFC", " ".join(reason.split())),) if reason else ()
+            says = f"{decision.signer} rejected an earlier request for this version"
+            if shares_files or reason in (MISSING_TEXT, UNREADABLE_TEXT):
+                yield _warning("rejected-before", says, quotes)
+            else:
+                says += ", which had different files. Check that the problem is fixed"
+                yield Finding(code="rejected-other-files", mark=Severity.UNKNOWN, says=says, quotes=quotes)
 
 
 def _find_revocations(

@@ -80,6 +80,7 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
         "+ │ // helper",
         "+ │ fetch('https://cdn.widget.example/bin')",
         "  ! New network addresses in the code",
+        "  ! New capabilities in the code",
         "",
         "? vendor/logo.png  new",
         "  ? Not inspected: binary, 4 bytes",

@@ -133,6 +133,8 @@ def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
         yield critical("publish-config", text, unusual)
     if routine := [setting for setting in settings if setting not in unusual]:
         yield fact("publish-settings", "New settings for npm publish in package.json", routine)
+    if publication := npm.describe_publication(both.new):
+        yield fact(npm.PUBLICATION, "npm would publish the package with this name and version", publication)
     old_name, new_name = npm.find_package_name(both.old), npm.find_package_name(both.new)
     if old_name and new_name and old_name != new_name:
         yield critical("package-name", "The npm package name has changed", [f"{old_name} -> {new_name}"])
@@ -459,7 +461,9 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     count = count_text(len(both.new.files), "file")
     files = f"{count} ({changed} changed, {len(new) - len(common)} added, {len(old) - len(common)} removed)"
     sizes = f"{size_text(_total(both.new))} (previously {size_text(_total(both.old))})"
-    yield fact("files", f"{files}, {sizes}")
+    yield fact(
+        "files", f"{files}, {sizes}" if both.has_baseline else f"{count}, {size_text(_total(both.new))}"
+    )
     opaque = [
         name
         for name in both.changed + both.added

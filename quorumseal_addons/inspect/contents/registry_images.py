@@ -32,6 +32,7 @@ from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
+from quorumseal_addons.inspect.contents.without_baseline import reassess_uncompared
 from quorumseal_addons.inspect.findings import critical, label_finding, warning
 from quorumseal_addons.inspect.formats.container_image import blob_name
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK
@@ -153,9 +154,10 @@ def compare_images(inputs: InspectionInput, cache: InventoryCache, until: float)
             try:
                 old = open_image(read_reference(before.pinned), allowlist, until)
             except QuorumsealError as reason:
-                says = f"Cannot download the image of {baseline.version}, so all contents are treated as new"
+                says = f"Cannot download the image of {baseline.version}, so the changes are unknown"
                 yield warning("baseline-missing", says, _explain(reason))
-        for found in find_image_changes(old, new, reader):
+        changes = find_image_changes(old, new, reader)
+        for found in reassess_uncompared(changes) if before and old is None else changes:
             yield label_finding(found, image.name) if len(images) > 1 else found
 
 
@@ -224,9 +226,9 @@ def _compare_with_baseline(
     try:
         old = reader.read(repository, before) if repository and before else None
     except QuorumsealError as reason:
-        says = "Cannot download the layers of the previous image, so all contents are treated as new"
+        says = "Cannot download the layers of the previous image, so the changes are unknown"
         missing = warning("baseline-missing", says, _explain(reason))
-        return [missing, *compare_inventories(None, now, until=reader.until)]
+        return [missing, *reassess_uncompared(compare_inventories(None, now, until=reader.until))]
     return compare_inventories(old, now, until=reader.until)
 
 

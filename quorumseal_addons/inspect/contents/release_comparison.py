@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares each artifact of a release with its counterpart in the previous release.
 
-If the counterpart is unavailable, all contents of the artifact are treated as new (ADR 17).
+If there is no counterpart, all contents of the artifact are treated as new (ADR 17). ``without_baseline``
+then reassesses the findings if this is a first release, or if the counterpart is merely unavailable (ADR 42).
 """
 
 import re
@@ -13,7 +14,9 @@ from quorumseal.record.finding_types import Finding
 from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
+from quorumseal_addons.inspect.contents.without_baseline import reassess_first_release, reassess_uncompared
 from quorumseal_addons.inspect.findings import NOT_ASSESSED, fact, label_finding, warning
+from quorumseal_addons.inspect.installers.npm import PUBLICATION
 
 
 def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
@@ -27,7 +30,9 @@ def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until
     cache, baseline = InventoryCache(inputs.memory), inputs.baseline
     pairs = match_artifacts(inputs)
     yield NOT_ASSESSED
-    if baseline is None:
+    if inputs.is_first:
+        yield fact("baseline", f"This is the first release of {inputs.product} in the log")
+    elif baseline is None:
         says = "There is no valid earlier release to compare with, so all contents are treated as new"
         yield fact("baseline", says)
     else:
@@ -60,11 +65,50 @@ def _compare_file(
     old = _find_inventory(earlier, cache, until) if earlier else None
     if inputs.baseline and earlier is None:
         yield warning("new-artifact", f"New release file that was not in version {inputs.baseline.version}")
-    elif inputs.baseline and old is None:
-        says = f"No local copy of {inputs.baseline.version} was found, so all contents are treated as new"
-        # For a file that is not an archive, the previous version would add little more than its size.
-        yield (fact if new.format is ArchiveFormat.FILE else warning)("baseline-missing", says)
-    yield from compare_inventories(old, new, until=until, packages_with_scripts=scripted)
+    found = compare_inventories(old, new, until=until, packages_with_scripts=scripted)
+    if inputs.baseline and earlier and old is None:
+        says = f"The files of {inputs.baseline.version} are unavailable, so the changes are unknown"
+        # For a file that is not an archive and has no warnings, a comparison would add little but its size.
+        is_plain = new.format is ArchiveFormat.FILE and not any(finding.is_warning for finding in found)
+        yield (fact if is_plain else warning)("baseline-missing", says)
+    yield from reassess(found, inputs, artifact, is_compared=old is not None)
+
+
+def reassess(
+    findings: Sequence[Finding], inputs: InspectionInput, artifact: LocalFile, *, is_compared: bool
+) -> Iterator[Finding]:
+    """Yield an artifact's findings, adjusted for what the request and the log say about the release."""
+    name = PurePosixPath(artifact.name).name
+    contents = [finding for finding in findings if finding.code != PUBLICATION]
+    if inputs.is_first:
+        yield from reassess_first_release(contents, [inputs.product, name])
+    elif not is_compared and artifact.name in match_artifacts(inputs):
+        yield from reassess_uncompared(contents)
+    else:
+        yield from contents
+    # Other archives, such as source distributions, can contain a package.json that is never published.
+    for finding in findings if name.endswith(".tgz") else ():
+        if finding.code == PUBLICATION:
+            yield from _check_publication(finding.quotes, inputs, is_compared=is_compared)
+
+
+def _check_publication(
+    publication: Sequence[str], inputs: InspectionInput, *, is_compared: bool
+) -> Iterator[Finding]:
+    """Warn if npm would publish a tarball as another package, version, or tag, or with other settings.
+
+    npm takes all of these from the tarball, so an approval of ``widget@1.0`` could otherwise publish
+    anything. If the policy names no npm package, a comparison reports a change of name. Without either, the
+    package must be named after the product.
+    """
+    name, version, *settings = publication
+    is_named_like_product = is_compared or name.rpartition("/")[2] == inputs.product
+    if not (f"npm:{name}" in inputs.npm_locations if inputs.npm_locations else is_named_like_product):
+        settings.insert(0, f"name: {name}")
+    if version.removeprefix("v") != inputs.version.removeprefix("v"):
+        settings.insert(0, f"version: {version}")
+    if settings:
+        yield warning("npm-publish", "npm publish would use these values instead of the request's", settings)
 
 
 def _find_inventory(artifact: LocalFile, cache: InventoryCache, until: float) -> Inventory | None:

@@ -12,7 +12,7 @@ differs is part of it.
 import json
 import re
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from difflib import Match, SequenceMatcher
 from pathlib import Path
 from typing import Final
@@ -106,10 +106,19 @@ class DiffBuilder:
         self._source, self._known, self._until = source, set((source or {}).values()), until
         self._room, self._left_out = MAX_SHOWN_CHARS, 0
 
-    def add(self, old: Package | None, new: Package, *, place: str | None = None) -> None:
+    def add(
+        self,
+        old: Package | None,
+        new: Package,
+        *,
+        place: str | None = None,
+        reassess: Callable[[list[Finding]], Iterable[Finding]] = iter,
+    ) -> None:
         """Add the diff between two versions of a package. ``place`` labels it if the release has several."""
         before = old.inventory if old else None
-        findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
+        findings = [
+            *reassess(compare_inventories(before, new.inventory, until=self._until, source=self._source))
+        ]
         self.findings += [label_finding(finding, place) if place else finding for finding in findings]
         earlier = before.files if before else {}
         files = [*self._list_files(earlier, new.inventory.files), *_list_directories(before, new.inventory)]

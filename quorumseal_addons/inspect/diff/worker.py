@@ -7,6 +7,7 @@ The process reads ``DiffParams`` as JSON from standard input, and writes the ren
 import json
 import sys
 import time
+from functools import partial
 from pathlib import PurePosixPath
 
 from quorumseal.addon_api.diff_display import MAX_DIFF_SECONDS, DiffParams
@@ -14,7 +15,7 @@ from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal_addons.inspect.contents.inventory_storage import InventoryCache
-from quorumseal_addons.inspect.contents.release_comparison import match_artifacts
+from quorumseal_addons.inspect.contents.release_comparison import match_artifacts, reassess
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, read_source_files
 from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
@@ -44,13 +45,16 @@ def read_release(inputs: InspectionInput, source: SourceFiles | None, *, until: 
             builder.findings.append(warning("baseline-missing", says, [earlier.name]))
         if artifact.path and (new := open_package(artifact)):
             place = artifact.name if len(inputs.artifacts) > 1 else None
-            builder.add(open_package(earlier) if earlier else None, new, place=place)
+            old = open_package(earlier) if earlier else None
+            adjust = partial(reassess, inputs=inputs, artifact=artifact, is_compared=old is not None)
+            builder.add(old, new, place=place, reassess=adjust)
         else:
             reason = "the image is in a registry" if artifact.uri else "no local file matches the request"
             builder.findings.append(
                 warning("not-shown", f"Not included in the diff: {reason}", [artifact.name])
             )
-    since = f"{inputs.baseline.version} to " if inputs.baseline else ""
+    is_compared = any(file.path for file in pairs.values())
+    since = f"{inputs.baseline.version} to " if inputs.baseline and is_compared else ""
     return builder.finish(f"{inputs.product} {since}{inputs.version}")
 
 

@@ -17,6 +17,8 @@ from quorumseal_addons.inspect.installers.execution_hooks import (
     read_object,
 )
 
+PUBLICATION: Final = "npm-package"
+"""The code of the finding whose quotes are the result of ``describe_publication``."""
 _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
 _install_hook: Final = partial(ExecutionHook, when=AT_INSTALLATION, is_install_script=True)
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
@@ -97,6 +99,19 @@ def list_publish_settings(inventory: Inventory) -> set[str]:
 def is_routine_publish_setting(setting: str) -> bool:
     """Return whether a setting is known to leave the destination and the credentials of npm unchanged."""
     return _ROUTINE_PUBLISH_SETTING.fullmatch(setting) is not None
+
+
+def describe_publication(inventory: Inventory) -> tuple[str, ...]:
+    """Return the name, the version, and the other settings that ``npm publish`` takes from a package.
+
+    The result is empty if there is no package.json. ``publishConfig.access`` is omitted, because it is the
+    only setting that the publisher's npm target accepts.
+    """
+    if not (manifest := read_object(inventory.texts.get("package.json", "{}"))):
+        return ()
+    settings = list_publish_settings(inventory) | list_install_settings(inventory)
+    taken = (setting for setting in settings if re.match(r"tag: |publishConfig(?!\.access: )", setting))
+    return find_package_name(inventory), str(manifest.get("version", "")), *sorted(taken)
 
 
 def list_install_settings(inventory: Inventory) -> set[str]:

@@ -4,6 +4,7 @@
 import pytest
 
 from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Rejection
 from quorumseal.record.attachment_reader import AttachmentSet
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
@@ -15,7 +16,7 @@ from signer_agent.review.log_findings import (
 )
 from signer_agent.signing.statements import attach
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, HOUR, rule, subject
+from tests.harness.documents import ARTIFACT, DAY, HOUR, names, rule, sign, subject
 from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES
 
 
@@ -66,6 +67,54 @@ def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(peop
     people.org.reject(asked, "carol")
     people.org.submit_request()
     assert found(people) == "warning:rejected-before fact:earlier-request"
+
+
+def reject_first_attempt(people: CliOrg, reason: str) -> None:
+    """Have carol reject a request for the usual artifact and a second file, and give a reason."""
+    text = attach(reason.encode())
+    people.link.attachments[text.digest] = text
+    request = people.org.submit_request(artifacts=(subject(content=b"bad"), subject("notes.txt", b"notes")))
+    draft = Rejection(
+        signer="carol", signed_at=people.org.now, request=request.digest, roles=names("security")
+    )
+    people.org.submit(sign(replace(draft, notes={"reason": text.digest}), "carol"))
+
+
+def test_a_rejection_of_different_files_is_shown_and_signed_but_is_no_warning(people: CliOrg) -> None:
+    """An attacker who changes one irrelevant byte gets the same result, so approvers must see the reason."""
+    reject_first_attempt(people, "It sends the\ntoken to a cafe\u0301.")
+    people.org.submit_request()
+    assert found(people) == "unknown:rejected-other-files fact:earlier-request"
+    shown = people.run("bob", "approve widget@1.0 --yes").text
+    assert "carol rejected an earlier request for this version, which had different files" in shown
+    assert "It sends the token to a caf" in shown
+    record = people.run("alice", "show widget@1.0 --json").json["record"]
+    assert record["verdict"]["warnings"] == 0
+    assert record["findings"][0]["finding"]["quotes"] == ["It sends the token to a caf\u00e9."]
+
+
+def test_a_rejection_stays_a_warning_if_any_rejected_file_is_requested_again(people: CliOrg) -> None:
+    reject_first_attempt(people, "It sends the token.")
+    people.build(b"notes", "notes.txt")
+    people.org.submit_request(artifacts=(subject(), subject("notes.txt", b"notes")))
+    refusal = people.refused("bob", "approve widget@1.0 --yes")
+    assert "--accept-warnings rejected-before" in refusal.err
+    assert "It sends the token." in refusal.text
+
+
+def test_a_rejection_stays_a_warning_if_the_coordinator_withholds_its_reason(people: CliOrg) -> None:
+    reject_first_attempt(people, "It sends the token.")
+    people.link.attachments.clear()
+    people.org.submit_request()
+    assert found(people) == "warning:rejected-before fact:earlier-request"
+
+
+def test_a_colleague_who_lacked_the_previous_release_causes_no_warning(people: CliOrg) -> None:
+    missing = Finding(code="baseline-missing", mark=Severity.WARNING, says="The changes are unknown")
+    signed = attach(write_findings([missing]))
+    people.link.attachments[signed.digest] = signed
+    people.org.approve(people.org.submit_request(), "alice", notes={"findings": signed.digest})
+    assert found(people) == ""
 
 
 def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
