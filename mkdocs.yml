@@ -23,6 +23,7 @@ nav:
   - Home: README.md
   - docs/how-it-works.md
   - docs/manuals/first-release.md
+  - docs/tutorials/publish-from-ci.md
   - Verify:
       - docs/manuals/consumer.md
       - The Go program: verifier_go/README.md
@@ -33,8 +34,11 @@ nav:
       - docs/manuals/retire-releases.md
       - docs/manuals/evidence.md
       - docs/manuals/images.md
-      - docs/manuals/ci.md
-      - docs/manuals/jobs.md
+  - Integrate with CI:
+      - docs/how-to/github-actions.md
+      - docs/how-to/gitlab-ci.md
+      - docs/how-to/other-ci.md
+      - docs/how-to/verify-before-deploy.md
   - Approve:
       - docs/manuals/signer.md
       - docs/manuals/phone.md
@@ -59,7 +63,7 @@ nav:
       - docs/manuals/dashboard.md
   - Run the server:
       - docs/manuals/operator.md
-      - docs/manuals/deploying.md
+      - docs/how-to/deploy.md
       - docs/manuals/upgrading.md
       - docs/manuals/notifications.md
       - docs/manuals/timestamps.md

@@ -4,12 +4,13 @@
 import sys
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from typing import Final
 
 from coordinator.operator.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_data_dir import (
+    JOB_KEY,
     LayoutOptions,
     add_layout_options,
     making_directory,
@@ -17,8 +18,17 @@ from coordinator.operator.new_data_dir import (
     read_layout,
     write_new_file,
 )
+from coordinator.operator.release_pipeline import (
+    JOB_MACHINE,
+    PipelineOptions,
+    add_pipeline_options,
+    enroll_job_machine,
+    suggest_settings,
+    write_workflow,
+)
 from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
+    DEFAULT_PORT,
     POLICY_FILE,
     CoordinatorSettings,
     DataDirOption,
@@ -29,7 +39,9 @@ from coordinator.server.settings import (
 from quorumseal.cli.options import CommandOptions, read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.bootstrap import read_initial_signers, suggest_policy_file
+from quorumseal.governance.policy_file_reader import read_policy_config
 from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation
@@ -41,10 +53,26 @@ computers. For example:
 
   quorumseal coordinator init acme --product widget \\
     --signer alice=engineering --signer bob=security --signer carol=release \\
-    --address coordinator.acme.example"""
+    --address coordinator.acme.example
+
+To release from CI to a registry, replace --address with options like these:
+
+    --url https://releases.acme.example --publisher pypi:widget \\
+    --job github.com/acme/widget=456789 --account alice=583231
+
+Each ID is the number by which GitHub or GitLab identifies the repository or the
+account. A repository that is not on github.com is assumed to be on GitLab."""
+_WITH_STATUS_URL: Final = (
+    "Trust files will check for revocations at {url}. While that server is down, your users' "
+    '"quorumseal verify" can fail unless they add --offline.'
+)
+_WITHOUT_STATUS_URL: Final = (
+    "The policy has no status_url (see --url), so a revoked release will still verify for users who do not "
+    "download a new status.json."
+)
 
 
-class Options(CommandOptions, DataDirOption, LayoutOptions):
+class Options(CommandOptions, DataDirOption, LayoutOptions, PipelineOptions):
     """The options of ``quorumseal coordinator init``."""
 
     organization: str
@@ -73,6 +101,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="an initial signer and their comma-separated roles (repeatable)",
     )
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
+    add_pipeline_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
     parser.add_argument("--demo", action="store_true", help=SUPPRESS)
@@ -84,6 +113,9 @@ def run(options: Options) -> int:
     if options.policy is not None and organisation != options.organization:
         reason = f"{shell_quote(options.policy)} is for {organisation}, not for {options.organization}"
         raise UserFacingError("usage.arguments", reason, "Use the same organization name in both places.")
+    policy = read_policy_config(policy_file).settings
+    if options.url and not options.address:
+        options.address = f"{options.url[1]}:{DEFAULT_PORT}"
     with (
         in_directory(options.data_dir) as directory,
         making_directory(directory, organisation, read_layout(options)) as settings,
@@ -91,17 +123,35 @@ def run(options: Options) -> int:
         write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
+            if options.job:
+                enroll_job_machine(transaction, settings, invitations.pop(JOB_MACHINE))
+        with directory.settings_file.open("a") as file:
+            file.writelines(_addon_settings(options))
+    workflows = {job.workflow: write_workflow(job, settings) for job in policy.jobs or () if options.job}
     if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
-        path = str(directory.path)
-        print_json({"done": True, "directory": path, "address": settings.address, "invitations": lines})
+        places = {"directory": str(directory.path), "address": settings.address}
+        print_json({"done": True, **places, "invitations": lines, "workflows": workflows})
     else:
-        _draw(settings, invitations)
+        _draw(settings, policy, invitations, workflows)
     return ExitCode.DONE
 
 
+def _addon_settings(options: Options) -> Iterator[str]:
+    """Yield the tables of ``coordinator.toml`` that enable CI jobs and the dashboard."""
+    if options.job:
+        yield f'\n[ci]\njob_key = "{JOB_KEY}"\n'
+    if options.url or options.dashboard:
+        yield "\n[dashboard]  # It has no login of its own, so your web server must require one.\n"
+    if options.dashboard:
+        yield f'listen = "{options.dashboard[0]}"\n'
+    if options.url:
+        yield f'url = "{options.url[0]}"\nbehind_sign_in = true\n'
+
+
 def _choose_policy_file(options: Options) -> str:
-    if options.policy is not None and not (options.product or options.signer or options.demo):
+    drafting = options.product, options.signer, options.demo, options.job, options.account, options.publisher
+    if options.policy is not None and not any(drafting):
         return read_policy_file(options.policy)
     if options.policy is not None or not (options.product and options.signer):
         reason = "This command needs either both --product and --signer, or --policy alone"
@@ -111,7 +161,8 @@ def _choose_policy_file(options: Options) -> str:
     for name, roles in options.signer:
         roles_of[name] |= roles
     products = list(dict.fromkeys(options.product))
-    return suggest_policy_file(options.organization, products, roles_of, demo=options.demo)
+    settings = suggest_settings(options, products, demo=options.demo)
+    return suggest_policy_file(options.organization, products, roles_of, settings)
 
 
 def _read_signer(text: str) -> tuple[str, set[str]]:
@@ -121,14 +172,26 @@ def _read_signer(text: str) -> tuple[str, set[str]]:
     return read_name(name), set(map(read_name, roles.split(",")))
 
 
-def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) -> None:
+def _draw(
+    settings: CoordinatorSettings,
+    policy: PolicySettings,
+    invitations: Mapping[str, Invitation],
+    workflows: Mapping[str, str],
+) -> None:
     screen, directory = Screen(sys.stdout), settings.directory
     name, path = settings.organisation, shell_quote(str(directory.path))
     screen.say(Severity.FACT, f"Created the coordinator for {name} in the directory {path}.")
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(Severity.WARNING, LOOPBACK_WARNING)
+    dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
+    screen.say(Severity.FACT, dependency.format(url=policy.status_url))
+    for file, text in workflows.items():
+        sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}")
     screen.line()
     screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
-    draw_invitations(screen, invitations.values())
+    draw_invitations(screen, (line for name, line in invitations.items() if name not in policy.publishers))
+    for name in sorted(policy.publishers & invitations.keys()):
+        join = f"quorumseal join {shell_quote(str(invitations[name]))} --new-key --no-passphrase --at-login"
+        screen.command("On a separate server, which will have your registry credentials, run:", join)
     screen.line()
     screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

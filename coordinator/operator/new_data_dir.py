@@ -41,7 +41,8 @@ from quorumseal.wire.invitations import SERVER_NAME
 
 _DATABASE: Final = "coordinator.db"
 _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"
-_OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
+JOB_KEY: Final = "job.key"
+_OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, JOB_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\
 # Settings for the Quorumseal coordinator. The operator's manual explains each setting.
 # Relative paths are relative to this directory.

@@ -1,5 +1,5 @@
 # Runs two coordinators that share one PostgreSQL database. One is active. The other is a standby, which reports that it
-# is not ready. For setup instructions, see docs/manuals/deploying.md.
+# is not ready. For setup instructions, see docs/how-to/deploy.md.
 #
 # There is no PodDisruptionBudget, because it would count the standby as unavailable and prevent nodes from being drained.
 apiVersion: apps/v1

@@ -12,6 +12,10 @@ _DOWNLOAD_AGAIN: Final = "Download the file again. If the error persists, notify
 _REPORT: Final = "Notify {organisation}, because Quorumseal does not produce files with this problem."
 _REPLACE: Final = "Ask {organisation} which version replaces this one."
 _LATEST_STATUS: Final = "Download {organisation}'s latest status.json, and specify it with --status."
+_OUTAGE: Final = (
+    "Try again later, or specify a recent status.json with --status. To verify without that server, add "
+    "--offline. You might then accept a release that {organisation} has revoked."
+)
 _FULL_APPROVAL: Final = (
     "Ask {organisation} for a fully approved bundle for this version, or use another version."
 )
@@ -63,6 +67,8 @@ EXPLANATIONS: Final = (
     ("log.proof", "{document} has no valid proof of inclusion in {organisation}'s log", _DOWNLOAD_AGAIN),
     ("log.witnesses", "too few witnesses cosigned {document} ({found} of {threshold})", _DOWNLOAD_AGAIN),
 
+    ("status.missing", "the server at your trust file's {unavailable} sent no status file", _OUTAGE),
+    ("status.stale", "the server at {unavailable} sent no status file, and your copy is too old", _OUTAGE),
     ("status.missing", "your trust file requires a status file, but none was loaded", _LATEST_STATUS),
     ("status.stale", "{organisation}'s status file, dated {dated}, is too old",
      _LATEST_STATUS + " Also check your clock, or --at. The time used was {now}."),

@@ -42,11 +42,12 @@ class TrustContext(Frozen):
 
     @property
     def hints(self) -> dict[str, str]:
-        """Extra facts for error messages, which select the advice to get a status file if there is none.
+        """Extra facts for error messages, which select the advice for a missing status file or an outage.
 
         Only a status file can confirm a bundle that was made under an earlier root of trust.
         """
-        return {} if self.status else {"missing_status": "status.json"}
+        outage = {"unavailable": FETCHED_STATUS_NAME} if self.fetch_failed else {}
+        return outage if self.status else {**outage, "missing_status": "status.json"}
 
     def revocations_until(self, at: datetime) -> datetime | None:
         """Return the time up to which revocations are known, which is never later than ``at``.

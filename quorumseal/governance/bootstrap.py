@@ -23,6 +23,7 @@ from quorumseal.proofs.strict_json.values import check_log_origin, check_name
 from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_lookup import read_root
+from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.rules.statement_notes import require_readable
 
@@ -31,13 +32,16 @@ MIN_REMAINING_LIFETIME: Final = timedelta(days=7)
 
 
 def suggest_policy_file(
-    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool = False
+    organisation: str,
+    products: Sequence[str],
+    roles_of: Mapping[str, Set[str]],
+    settings: PolicySettings | None = None,
 ) -> str:
     """Return the text of a ``policy.toml`` file with default rules for the given people and products."""
     role_names = [role for roles in roles_of.values() for role in roles]
     for name in (organisation, *products, *roles_of, *role_names):
         check_name(name)
-    config = suggest_policy_config(organisation, products, roles_of, demo=demo)
+    config = suggest_policy_config(organisation, products, roles_of, settings or PolicySettings())
     return write_policy_config(config, omits_root=len(config.root) < len(config.people))
 
 

@@ -11,10 +11,12 @@ from quorumseal.governance.satisfiability import indispensable_approvers
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.policy_settings import PUBLISHERS, PolicySettings
 
 DEFAULT_TEMPORARY_DURATION: Final = timedelta(days=3)
 """The default duration of a break-glass release or a hold."""
+JOBS: Final = "jobs"
+"""The default role of a CI job's machine signer."""
 MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
 MAX_DEFAULT_ADMINISTRATORS: Final = 7
 """Every bundle and status file contains all roots of trust with their signatures, so roots must be small."""
@@ -22,20 +24,28 @@ _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset(
 
 
 def suggest_policy_config(
-    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool
+    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], settings: PolicySettings
 ) -> PolicyConfig:
-    """Return a configuration with default rules for the given people."""
+    """Return a configuration with default rules for the given people.
+
+    The machine signers that ``settings`` names get their roles. Publishers are also witnesses, because
+    consumers need a recently witnessed status file even when every person's computer is turned off.
+    """
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
     rules, administrators = _suggest_rules(frozenset(products), people), suggest_administrators(people)
+    if settings.jobs:
+        rules = replace(rules[0], requesters=frozenset({EVERYONE, JOBS})), *rules[1:]
+    machines = dict.fromkeys(settings.job_machines, frozenset({JOBS}))
+    witnesses = frozenset([*settings.publishers, *people][:MAX_WITNESSES])
     return PolicyConfig(
         organisation=organisation,
         people=people,
-        machines={},
+        machines=machines | dict.fromkeys(settings.publishers, frozenset({PUBLISHERS})),
         root=administrators,
         root_threshold=suggest_root_threshold({name: people[name] for name in administrators}, rules),
-        witnesses=frozenset(list(people)[:MAX_WITNESSES]) if len(people) > MAX_WITNESSES else None,
+        witnesses=None if witnesses == people.keys() else witnesses,
         rules=rules,
-        settings=PolicySettings(drill=demo),
+        settings=settings,
     )
 
 

@@ -183,7 +183,7 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
 def _read_settings(document: FieldReader) -> PolicySettings:
     """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
     fields, signed = _table(document, "settings"), PolicySettings().to_json()
-    for name in ("deadline", "max_extensions", "break_glass_per_quarter"):
+    for name in ("deadline", "max_extensions", "break_glass_per_quarter", "status_url"):
         if name in fields:
             signed[name] = fields.value(name)
     if "approval_order" in fields:

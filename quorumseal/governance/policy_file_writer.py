@@ -75,7 +75,9 @@ veto_window = {veto_window}
 # How soon after a break-glass release its incident report is due.
 report_within = {report_within}
 break_glass_per_quarter = {settings.break_glass_per_quarter}
-
+# New trust files get this URL, so "quorumseal verify" learns of revocations:
+# status_url = "https://releases.acme.example/bundles/status.json"
+{status_url}
 # The source repository that each product's build provenance must name:
 # widget = "github.com/acme/widget"
 [sources]
@@ -138,6 +140,7 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         turns=_toml(settings.turns),
         veto_window=_toml(write_duration(settings.veto_window)),
         report_within=_toml(write_duration(settings.report_within)),
+        status_url=_lines([("status_url", settings.status_url)] if settings.status_url else []),
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         targets="".join(map(_target_table, settings.targets or ())),

@@ -120,5 +120,7 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     yield from (("Source", f"{formatting.source_text(source)}.") for source in settings.sources or ())
     yield from (("CI job", f"{ci_text(job)}.") for job in settings.jobs or ())
     yield from (("CI account", f"{ci_text(account)}.") for account in settings.accounts or ())
+    if settings.status_url:
+        yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
     if settings.drill:
         yield "Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'

@@ -18,9 +18,10 @@ from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.policy_edits import PolicyEditOptions
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.policy import Action
-from quorumseal.policy_text.formatting import format_log_verification_code, root_text
+from quorumseal.policy_text.formatting import all_of, format_log_verification_code, root_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
+from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.invitations import Invitation, read_invitation
@@ -195,13 +196,25 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     organization, name = state.root.organisation, agent.settings.name
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     screen.line()
+    settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
+    if tables := [
+        f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name
+    ]:
+        file = shell_quote(str(agent.home.settings_file))
+        screen.line(f"To publish releases, add {all_of(tables)} to {file}, and keep this agent running.")
+        screen.command("Then check the setup:", agent.home.command("doctor"))
+        return
     screen.command(
         "Give your users a trust file through a channel that is separate from your downloads. To create it:",
         agent.home.command("policy show --trust trust.json"),
     )
     verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     screen.command("They can then verify a release:", verify)
-    screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
+    request = agent.home.command(f"request {product}@1.0 FILE")
+    screen.command(
+        "To request your first release:",
+        "git tag v1.0 && git push origin v1.0" if settings.job_of(product) else request,
+    )
 
 
 def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:

@@ -26,6 +26,7 @@ from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state_machine import MAX_STATUS_AGE
+from quorumseal.rules.statement_notes import require_readable
 from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
@@ -126,9 +127,10 @@ def _current_trust(agent: Agent) -> TrustFile:
             " code with a colleague. To display the code, run:",
             command=agent.home.command("policy show"),
         )
-    return replace(
-        agent.trust, root=state.root.digest, oldest_policy=state.policy.digest, post_quantum_required=None
-    )
+    # Unreadable settings are an error, because the trust file could otherwise lose its status_url unnoticed.
+    status_url = require_readable(state.settings).status_url or agent.trust.status_url
+    trust = replace(agent.trust, status_url=status_url, post_quantum_required=None)
+    return replace(trust, root=state.root.digest, oldest_policy=state.policy.digest)
 
 
 def _draw(agent: Agent, state: LogState, options: Options) -> None:

@@ -161,6 +161,15 @@ def test_status_url_requires_a_fresh_status_unless_offline(downloads: ConsumerDi
     assert downloads.answer("widget.tar.gz --offline") == (0, None)
 
 
+def test_an_outage_explains_offline_when_the_saved_status_is_too_old(downloads: ConsumerDir) -> None:
+    downloads.put("trust.status.json", downloads.acme.status())
+    downloads.trust(status_url="http://127.0.0.1:1/")
+    downloads.acme.now += 8 * DAY
+    assert downloads.answer() == STALE
+    assert "add --offline" in " ".join(downloads.verify().text.split())
+    assert "--offline" not in downloads.verify("widget.tar.gz --status trust.status.json").text
+
+
 def test_when_the_server_fails_only_a_fresh_kept_status_helps(downloads: ConsumerDir) -> None:
     status = downloads.acme.status()
     downloads.put("status.json", status)

@@ -14,6 +14,7 @@ import pytest
 import yaml
 
 from quorumseal.cli.command_table import COMMANDS
+from tests.deploy.harness import SERVICES
 from tests.harness.database_org import eventually
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
@@ -44,9 +45,17 @@ def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_compose_and_prometheus_take_their_files() -> None:
-    assert judge("docker-compose", "--file", DEPLOY / "container" / "compose.yaml", "config", "--quiet") == ""
+def test_compose_and_prometheus_take_their_files(tmp_path: Path) -> None:
+    (tmp_path / ".env").write_text("HOST=releases.acme.example\nPASSWORD_HASH='$2a$14$example'\n")
+    files = "--file", DEPLOY / "container" / "compose.yaml", "--env-file", tmp_path / ".env"
+    assert judge("docker-compose", *files, "--profile", "setup", "config", "--quiet") == ""
     judge("promtool", "check", "rules", DEPLOY / "monitoring" / "prometheus.rules.yml")
+
+
+def test_compose_exposes_neither_the_dashboard_nor_the_coordinators_keys() -> None:
+    assert SERVICES["coordinator"]["ports"] == ["7443:7443"]
+    assert "published:/published:ro" in SERVICES["caddy"]["volumes"]
+    assert not any(volume.startswith("state:") for volume in SERVICES["caddy"]["volumes"])
 
 
 def test_units_and_alerts_name_commands_that_exist() -> None:

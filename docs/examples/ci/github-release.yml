@@ -1,5 +1,5 @@
 # Builds a release, requests its approval with the job's OIDC token, waits, verifies, and publishes.
-# Copy this file to .github/workflows/release.yml. See docs/manuals/ci.md and docs/manuals/jobs.md.
+# Copy this file to .github/workflows/release.yml. See docs/how-to/verify-before-deploy.md.
 #
 # Quorumseal does not guard the publishing credentials: anyone who can push a tag v* for a commit that changes this file
 # can remove the verification and publish. Only GitHub's rules for tags and for the environment `release` prevent that.
@@ -25,7 +25,7 @@ jobs:
           name: dist
           path: dist/
           if-no-files-found: error
-          retention-days: 30 # Approvers download the files from here.
+          retention-days: 30
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: evidence
@@ -104,7 +104,7 @@ jobs:
         id: approval
         with:
           product: widget
-          published: https://releases.acme.example
+          published: https://releases.acme.example/bundles
           wait: 60 # Wait this many minutes. After a later approval, run this job again.
       # Keep the steps that you need.
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0

@@ -1,4 +1,4 @@
-# Downloads a release, verifies its approval, and publishes it. See docs/manuals/ci.md.
+# Downloads a release, verifies its approval, and publishes it. See docs/how-to/verify-before-deploy.md.
 #
 # Copy this file to .gitlab-ci.yml in a SEPARATE project that builds nothing and has few maintainers. Anyone who can edit
 # this pipeline can remove the check and read RELEASE_TOKEN. In the same pipeline as a build, the build could also set
@@ -14,7 +14,7 @@ publish:
     GIT_STRATEGY: empty
     PRODUCT: widget
     FILES: widget.tar.gz # List all files of the release, separated by spaces.
-    PUBLISHED: https://releases.acme.example # Your coordinator's bundles and status.json are served here.
+    PUBLISHED: https://releases.acme.example/bundles # Your coordinator's bundles and status.json are served here.
     WAIT: "50" # Wait this many minutes for the approval. After a later approval, run the job again.
   script: # Tokens go to curl's standard input, because other processes on the runner can read its arguments.
     - |

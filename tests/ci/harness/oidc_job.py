@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands in docs/manuals/jobs.md against any token issuer."""
+"""Runs the commands in docs/how-to/github-actions.md against any token issuer."""
 
 import json
 from collections.abc import Callable
@@ -16,12 +16,12 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
     how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
     joined = team.run(OPERATOR, f"join {line} {how} --json")
-    team.run("alice", f"policy edit --add pipelines=jobs --machine --key {joined.json['key']} --yes")
-    team.sign_proposal("bob")
     policy = team.run("alice", "policy show --toml").out
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
     (team.computer("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
-    team.run("alice", "policy edit policy.toml --yes")
+    team.run(
+        "alice", f"policy edit policy.toml --add pipelines=jobs --machine --key {joined.json['key']} --yes"
+    )
     team.sign_proposal("bob")
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write('\n[ci]\njob_key = "pipelines/signing.key"\n')

@@ -180,6 +180,13 @@ func TestTheSearchNeverConsidersAnOversizedBundle(t *testing.T) {
 	expectAmongBundles(t, 3, "(it is larger than 8 MiB)", "widget.tar.gz")
 }
 
+func TestAMissingStatusExplainsOfflineIfTheTrustFileHasAStatusURL(t *testing.T) {
+	enter(t, good)
+	addToTrust(t, `"status_url": "https://acme.example/status.json"`)
+
+	expect(t, 7, "--offline", "widget.tar.gz")
+}
+
 func TestAnOversizedBundleIsRefusedBeforeARequiredStatusIsMissed(t *testing.T) {
 	enter(t, good)
 	addToTrust(t, `"status_url": "https://acme.example/status.json"`)

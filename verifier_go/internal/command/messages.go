@@ -6,6 +6,7 @@ const (
 	downloadAgain = "Download the file again. If the error persists, notify {organisation}."
 	report        = "Notify {organisation}, because Quorumseal does not produce files with this problem."
 	latestStatus  = "Download {organisation}'s latest status.json, and specify it with --status."
+	orOffline     = "Download status.json from your trust file's status_url, and specify it with --status. If that server is unavailable, add --offline. You might then accept a release that {organisation} has revoked."
 	replace       = "Ask {organisation} which version replaces this one."
 	correct       = "Correct the file, or check that --trust specifies the right file."
 	replacedRoot  = "! {organisation} has replaced the root of trust that your trust file pins. Until you update that file, it still trusts the old root's keys. Ask {organisation} for a new trust file, or update yours with the Python package's `quorumseal trust update`."
@@ -51,12 +52,14 @@ var messages = map[string]struct{ reason, next string }{
 	"log.fork":            {"your status files show conflicting logs for {organisation}", "Keep both files, and notify {organisation} immediately."},
 	"log.witnesses":       {"too few witnesses cosigned {document}", downloadAgain},
 
-	"status.signature":  {"{document} is not signed with {organisation}'s log key", latestStatus},
-	"status.invalid":    {"{document} does not match {organisation}'s log", latestStatus},
-	"status.missing":    {"your trust file requires a status file, and this program cannot download one", latestStatus},
-	"status.stale":      {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
-	"status.unreadable": {"the status.json in the same directory is unusable, and it might contain a revocation", latestStatus + " If that file fails too, upgrade quorumseal-verify."},
-	"clock.behind":      {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
+	"status.signature":   {"{document} is not signed with {organisation}'s log key", latestStatus},
+	"status.invalid":     {"{document} does not match {organisation}'s log", latestStatus},
+	"status.missing":     {"your trust file requires a status file, and this program cannot download one", latestStatus},
+	"status.stale":       {"the status file is too old to show whether the release has been revoked", "Check your clock. " + latestStatus},
+	"status.missing url": {"your trust file has a status_url, and this program cannot download files", orOffline},
+	"status.stale url":   {"your saved status file is too old, and this program cannot download a new one", orOffline},
+	"status.unreadable":  {"the status.json in the same directory is unusable, and it might contain a revocation", latestStatus + " If that file fails too, upgrade quorumseal-verify."},
+	"clock.behind":       {"the bundle or the status file is dated in the future", "Check your clock, or the value of --at, and try again."},
 
 	"artifact.other":       {"the contents do not match what {organisation} approved", "Download the file again. If it still does not match, notify {organisation}."},
 	"artifact.other extra": {"a file in the directory is not part of the release", "Move that file out of the directory, and try again."},

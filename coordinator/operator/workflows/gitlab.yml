@@ -1,0 +1,41 @@
+# Requests a release when someone pushes a tag such as v1.0. It needs no secret.
+workflow:
+  rules:
+    - if: $CI_COMMIT_TAG =~ /^v/
+default:
+  image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
+
+build: # This job runs your code, so do not give it any protected variables.
+  script: # Use your own build here. It must write the release to dist/.
+    - pip install build && python -m build
+  artifacts:
+    paths: [dist]
+
+.quorumseal: # The next two jobs run no code from the repository.
+  cache: []
+  variables:
+    GIT_STRATEGY: empty
+  before_script:
+    - pip install 'quorumseal[agent]==__VERSION__'
+
+audience: # GitLab creates a token before its job starts, so this job runs first.
+  extends: .quorumseal
+  needs: [build]
+  script:
+    - audience=$(quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#v}" dist --print-audience)
+    - echo "AUDIENCE=$audience" >audience.env
+  artifacts:
+    reports:
+      dotenv: audience.env
+
+request:
+  extends: .quorumseal
+  needs: [build, audience]
+  timeout: 15 minutes # The token expires after this timeout.
+  id_tokens:
+    QUORUMSEAL_TOKEN:
+      aud: $AUDIENCE
+  script:
+    - >-
+      quorumseal request "__PRODUCT__@${CI_COMMIT_TAG#v}" dist
+      --as-job "__ADDRESS__"

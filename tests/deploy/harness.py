@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the services of ``compose.yaml`` as processes on loopback, including a real Caddy."""
+
+import os
+import shlex
+import shutil
+import ssl
+import subprocess
+from base64 import b64encode
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from http.client import HTTPMessage, HTTPSConnection
+from pathlib import Path
+from typing import Final
+
+import pytest
+import yaml
+
+from tests.harness.database_org import eventually
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+
+CONTAINER: Final = Path(__file__).resolve().parents[2] / "deploy" / "container"
+SERVICES: Final = yaml.safe_load((CONTAINER / "compose.yaml").read_text())["services"]
+PASSWORD: Final = "correct horse"
+needs_caddy = pytest.mark.skipif(not shutil.which("caddy"), reason="the Caddyfile, for lack of caddy")
+
+
+@dataclass(frozen=True)
+class Response:
+    """An HTTP response."""
+
+    status: int
+    headers: HTTPMessage
+    body: bytes
+
+
+class Deployment:
+    """The coordinator and the web server of the compose file, with loopback addresses instead of theirs."""
+
+    def __init__(self, team: ProcessOrg) -> None:
+        self.team, self.dashboard = team, free_address()
+        self.host = free_address().replace("127.0.0.1", "localhost")
+        self.published = team.computer(OPERATOR) / "published"
+        self.authority = team.computer("caddy") / "caddy/pki/authorities/local/root.crt"
+        """The root certificate of Caddy's internal certificate authority."""
+
+    def init_command(self, arguments: str) -> str:
+        """Return the ``quorumseal`` arguments that ``docker compose run init ARGUMENTS`` would run."""
+        line = shlex.join(SERVICES["init"]["entrypoint"][1:]).replace("${HOST:?Set HOST in .env}", self.host)
+        line = line.replace("/published", str(self.published)).replace("0.0.0.0:7446", self.dashboard)
+        return f"{line} {arguments} --address {self.team.address}"
+
+    @contextmanager
+    def running_caddy(self) -> Iterator[None]:
+        """Run Caddy with the shipped Caddyfile, and make the team's computers trust its certificate.
+
+        Only global options are added. They keep Caddy on loopback and out of the system's trust store.
+        """
+        directory = self.team.computer("caddy")
+        local = "default_bind 127.0.0.1\nlocal_certs\nskip_install_trust\nauto_https disable_redirects"
+        text = (CONTAINER / "Caddyfile").read_text().replace("admin off", f"admin off\n{local}")
+        (directory / "Caddyfile").write_text(text)
+        password_hash = subprocess.check_output(["caddy", "hash-password"], input=f"{PASSWORD}\n", text=True)
+        variables = {
+            "HOST": self.host,
+            "PASSWORD_HASH": password_hash.strip(),
+            "PUBLISHED": str(self.published),
+            "DASHBOARD": self.dashboard,
+        }
+        assert variables.keys() == SERVICES["caddy"]["environment"].keys()
+        homes = dict.fromkeys(("HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(directory))
+        environment, log = {"PATH": os.environ["PATH"], **homes, **variables}, directory / "log"
+        with (
+            log.open("w") as output,
+            subprocess.Popen(["caddy", "run"], cwd=directory, env=environment, stderr=output) as caddy,
+        ):
+            try:
+                eventually(lambda: caddy.poll() is not None or self._is_listening())
+                assert caddy.poll() is None, log.read_text()
+                self.team.environment["SSL_CERT_FILE"] = str(self.authority)
+                yield
+            finally:
+                caddy.terminate()
+
+    def _is_listening(self) -> bool:
+        with suppress(OSError):
+            return self.fetch("/").status == 401
+        return False
+
+    def fetch(
+        self, path: str, *, password: str = "", headers: Mapping[str, str] = {}, body: bytes | None = None
+    ) -> Response:
+        """Send a request to Caddy, verifying its certificate. A request with a body uses POST."""
+        login = {"Authorization": f"Basic {b64encode(f'team:{password}'.encode()).decode()}"}
+        context = ssl.create_default_context(cafile=self.authority)
+        with closing(HTTPSConnection(self.host, context=context, timeout=120)) as connection:
+            method = "GET" if body is None else "POST"
+            connection.request(method, path, body, {**headers, **(login if password else {})})
+            response = connection.getresponse()
+            return Response(response.status, response.headers, response.read())

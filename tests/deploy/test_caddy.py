@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the shipped Caddyfile in a real Caddy, in front of a coordinator that ``init --url`` configured."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.deploy.harness import PASSWORD, Deployment, needs_caddy
+from tests.harness.database_org import eventually
+from tests.harness.process_org import OPERATOR, ProcessOrg
+
+pytestmark = [pytest.mark.slow, needs_caddy]
+APPROVAL_PAGE = "https://approve.acme.example"
+BUNDLE = "widget@1.0.quorumseal.json"
+
+
+@pytest.fixture
+def deployment(team: ProcessOrg) -> Deployment:
+    """An organization of two people that has released widget 1.0. Caddy is not running yet."""
+    deployment = Deployment(team)
+    plan = "acme --product widget --signer alice=engineering --signer bob=security --json"
+    invitations = team.run(OPERATOR, deployment.init_command(plan)).json["invitations"]
+    with (team.computer(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as settings:
+        settings.write(f'approval_page = "{APPROVAL_PAGE}"\n')
+    team.serve()
+    how = "--new-key --no-passphrase --no-at-login --yes"
+    for process in [team.spawn(name, f"join {line} {how}") for name, line in invitations.items()]:
+        team.finish(process)
+    team.computer("consumer")
+    team.release("1.0", approvers="bob")
+    eventually((deployment.published / BUNDLE).exists)
+    return deployment
+
+
+def test_bundles_are_public_and_the_dashboard_needs_the_password(deployment: Deployment) -> None:
+    fetch = deployment.fetch
+    (deployment.published / ".unfinished.draft").write_text("half a bundle")
+    with deployment.running_caddy():
+        assert fetch(f"/bundles/{BUNDLE}").body == (deployment.published / BUNDLE).read_bytes()
+        status = fetch("/bundles/status.json")
+        assert (status.status, status.headers["Cache-Control"]) == (200, "no-cache")
+        for path in ("/bundles/", "/bundles/.unfinished.draft"):
+            assert (fetch(path).status, fetch(path).body) == (404, b""), path
+        for path in ("../quorumseal-coordinator/log.key", "..%2fquorumseal-coordinator%2flog.key"):
+            assert fetch(f"/bundles/{path}").status in (401, 404), path
+
+        for path in ("/releases", "/releases/widget/1.0", "/audit", "/static/dashboard.css"):
+            assert (fetch(path).status, fetch(path, password=PASSWORD).status) == (401, 200), path
+        assert fetch("/releases", password="wrong").status == 401
+        # Caddy and the dashboard must not disagree about whether a path belongs to the phone routes.
+        for path in ("/phone/../releases", "/phone/..%2freleases", "/releases/widget/..%2f..%2fphone%2fx"):
+            assert fetch(path).status in (401, 404), path
+
+        origin = {"Origin": APPROVAL_PAGE}
+        unknown = fetch(f"/phone/requests/{'0' * 64}/alice", headers=origin)
+        assert json.loads(unknown.body) == {"code": "phone.not_asked"}
+        assert unknown.headers["Access-Control-Allow-Origin"] == APPROVAL_PAGE
+        posted = fetch("/phone/decisions", headers=origin, body=b"[" * 100)
+        assert json.loads(posted.body) == {"code": "phone.too_large"}
+
+
+def test_a_new_trust_file_learns_of_a_revocation_by_default(deployment: Deployment) -> None:
+    team, consumer = deployment.team, deployment.team.computer("consumer")
+    team.run("bob", f"policy show --trust {consumer}/trust.json")
+    team.copy_to("consumer", deployment.published / BUNDLE)
+    with deployment.running_caddy():
+        assert team.verify("1.0").exit == 0
+        team.run("alice", "revoke widget@1.0 --reason backdoor --yes")
+        team.run("bob", "approve widget@1.0 --yes")
+        eventually(lambda: team.verify("1.0").code == "release.revoked")
+
+    Path(consumer, "trust.status.json").unlink()
+    outage = team.verify("1.0")
+    assert (outage.exit, outage.code) == (7, "status.missing")
+    assert "add --offline. You might then accept a release that acme has revoked." in outage.text
+    assert team.verify("1.0", "--offline").exit == 0

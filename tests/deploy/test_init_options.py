@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the options with which ``coordinator init`` completes the first policy and prints a workflow."""
+
+import shutil
+import subprocess
+import tomllib
+from typing import Any
+
+import pytest
+import yaml
+
+from tests.harness.process_org import OPERATOR, ProcessOrg
+
+pytestmark = pytest.mark.slow
+INIT = "coordinator init acme --product widget --signer alice=engineering --signer bob=security"
+JOB = "--job github.com/acme/widget=456789 --account alice=583231"
+
+
+def read_toml(team: ProcessOrg, name: str) -> dict[str, Any]:
+    return tomllib.loads((team.computer(OPERATOR) / "quorumseal-coordinator" / name).read_text())
+
+
+def test_init_says_that_verification_depends_on_the_url(team: ProcessOrg) -> None:
+    shown = team.run(OPERATOR, f"{INIT} --url https://releases.acme.example/").text
+    status_url = "https://releases.acme.example/bundles/status.json"
+    assert f"{status_url}. While that server is down" in shown
+    assert read_toml(team, "policy.toml")["settings"]["status_url"] == status_url
+    settings = read_toml(team, "coordinator.toml")
+    assert settings["address"] == "releases.acme.example:7443"
+    assert settings["dashboard"] == {"url": "https://releases.acme.example", "behind_sign_in": True}
+
+
+def test_init_says_what_is_lost_without_a_url(team: ProcessOrg) -> None:
+    assert "a revoked release will still verify" in team.run(OPERATOR, INIT).text
+    assert not {"ci", "dashboard"} & read_toml(team, "coordinator.toml").keys()
+
+
+@pytest.mark.parametrize(
+    ("package", "files"),
+    [
+        ("pypi:Acme.My-Widget", ["acme_my_widget-{version}-*.whl", "acme_my_widget-{version}.tar.gz"]),
+        ("npm:@acme/widget", ["acme-widget-{version}.tgz"]),
+    ],
+)
+def test_a_publisher_gets_an_invitation_and_a_target(
+    team: ProcessOrg, package: str, files: list[str]
+) -> None:
+    invitations = team.run(OPERATOR, f"{INIT} --publisher {package} --json").json["invitations"]
+    assert invitations.keys() == {"alice", "bob", "publisher"}
+    policy = read_toml(team, "policy.toml")
+    (target,) = policy["targets"].values()
+    assert target == {"product": "widget", "files": files, "location": package, "publisher": "publisher"}
+    assert policy["witnesses"]["members"] == ["alice", "bob", "publisher"]
+
+
+@pytest.mark.skipif(not shutil.which("actionlint"), reason="the GitHub workflow, for lack of actionlint")
+def test_the_github_workflow_is_valid_and_its_build_gets_no_token(team: ProcessOrg) -> None:
+    created = team.run(OPERATOR, f"{INIT} {JOB} --json").json
+    assert created["invitations"].keys() == {"alice", "bob"}
+    text = created["workflows"][".github/workflows/release.yml"]
+    subprocess.run(["actionlint", "-shellcheck=", "-pyflakes=", "-"], input=text, text=True, check=True)
+    jobs = yaml.safe_load(text)["jobs"]
+    assert jobs["build"]["permissions"] == {"contents": "read"}
+    assert not any("checkout" in step.get("uses", "") for step in jobs["request"]["steps"])
+
+
+def test_a_repository_on_another_host_gets_a_gitlab_job(team: ProcessOrg) -> None:
+    job = "--job git.acme.example/acme/tools/widget=7 --account alice=8 --account bob=9"
+    created = team.run(OPERATOR, f"{INIT} {job} --json").json
+    (command,) = yaml.safe_load(created["workflows"][".gitlab-ci.yml"])["request"]["script"]
+    assert f'"widget@${{CI_COMMIT_TAG#v}}" dist --as-job "{created["address"]}/' in command
+    policy = read_toml(team, "policy.toml")
+    assert policy["jobs"]["widget"]["issuer"] == "https://git.acme.example"
+    assert policy["accounts"] == {"git.acme.example": {"alice": "8", "bob": "9"}}
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--url http://releases.acme.example", "such as https://releases.acme.example"),
+        ("--url https://team:secret@releases.acme.example", "such as https://releases.acme.example"),
+        ("--job github.com/acme/widget --account alice=1", "such as github.com/acme/widget=456789"),
+        ("--job github.com/acme/widget=1", "--job and --account must be used together"),
+        ("--account alice=1", "--job and --account must be used together"),
+        (f"{JOB} --account dan=2", "lists dan, but the policy has no such person"),
+        ("--publisher pypi:widget --product gadget", "need exactly one --product"),
+        ("--publisher pypi:widget --signer publisher=release", "under both [people] and [machines]"),
+    ],
+)
+def test_invalid_options_create_nothing(team: ProcessOrg, options: str, message: str) -> None:
+    refused = team.run(OPERATOR, f"{INIT} {options}", exit_code=None)
+    assert refused.code in ("usage.arguments", "policy.mistake")
+    assert message in refused.text
+    assert "secret" not in refused.text
+    assert list(team.computer(OPERATOR).iterdir()) == []
