@@ -36,6 +36,10 @@ _IMPOSTOR: Final = (
 _UPGRADE: Final = ("Ask the operator whether the coordinator runs the same version of Quorumseal as you do.",)
 _UPGRADE_COORDINATOR: Final = ("Ask the operator to upgrade Quorumseal, and then run the command again.",)
 _REVIEW_AGAIN: Final = ("Review the request again, and approve it without --reapprove.",)
+_TARGETS: Final = (
+    "Add the file, or make the version match the file names. To see the targets, run:",
+    "policy show",
+)
 _INVITE: Final = ("Ask the operator for a new invitation.",)
 _JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "policy show")
 _WITNESS: Final = ("Ask a witness to run:", "agent run --once")
@@ -97,6 +101,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("request.expired", "This request expired on {expired}", "Make a new request with a later deadline."),
     ("request.expired", "This request has expired", "Make a new request with a later deadline."),
     ("request.deadline", "The deadline is later than the request's expiry", "Choose an earlier --deadline."),
+    ("request.target_files",
+     "The target {target} needs a file that matches {pattern}, but the release has none", *_TARGETS),
+    ("request.target_files", "The release lacks a file that one of its targets needs", *_TARGETS),
     ("request.working_time",
      "The policy's calendar has too few business hours within a year for that deadline",
      "Choose a shorter --deadline, or specify it in calendar time, such as 3d."),
@@ -180,6 +187,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("decision.renewal request", "The request is not an unchanged continuation of the one that was approved",
      *_REVIEW_AGAIN),
     ("decision.renewal source", "The new policy specifies a different source repository", *_REVIEW_AGAIN),
+    ("decision.renewal targets", "The new policy changes where the release is published", *_REVIEW_AGAIN),
     ("decision.renewal baseline",
      "A release that the request may have been compared with is revoked, on hold, or invalid",
      *_REVIEW_AGAIN),
@@ -218,6 +226,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Release a new version."),
     ("publish.too_many", "You have reached the limit of publish commands per person for {release}",
      "Ask another approver to run the command."),
+    ("confirmation.needless", "The log is not waiting for a confirmation from {signer}", *_POLICY),
+    ("confirmation.mismatch", "The confirmation does not match the current state of the log", *_LATER),
     ("block.keys", "The policy does not list these keys for {owner}", *_POLICY),
     ("block.not_allowed", "A machine signer can block only its own keys", "Ask two people to run:",
      "key block {owner}"),

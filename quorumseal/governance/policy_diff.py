@@ -28,6 +28,7 @@ from quorumseal.kernel.signers import Key, SignerList, load_key
 from quorumseal.rules.policy_settings import (
     PolicySettings,
     agent_keys_of,
+    publishers_of,
     require_settings,
     settings_of,
     unblocks_of,
@@ -97,6 +98,9 @@ def _compare_signers(old: Policy, new: Policy) -> Iterator[PolicyChange]:
             gained, lost = now.roles - was.roles, was.roles - now.roles
             weakens = was.machine != now.machine or bool(gained or lost & veto_roles)
             yield from _changed("signer", was, now, weakens=weakens, about=name)
+    # A former publisher no longer confirms policies, so no one would notice if it kept following this one.
+    for name in sorted({*publishers_of(old)} - {*publishers_of(new)}):
+        yield change("publisher_removed", name, weakens=True)
 
 
 def _compare_keys(old: Policy, new: Policy, owners: Owners) -> Iterator[PolicyChange]:
@@ -255,8 +259,6 @@ def _compare_targets(was: PolicySettings, now: PolicySettings) -> Iterator[Polic
             yield change("target_added", name, new=after[name], weakens=True)
         else:
             yield from _changed("target", before[name], after[name], weakens=True, about=name)
-    for name in sorted(was.publishers - now.publishers):
-        yield change("publisher_removed", name)
 
 
 def _compare_holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:

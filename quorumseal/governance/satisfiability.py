@@ -115,12 +115,13 @@ def _check_targets(config: PolicyConfig) -> None:
     released = {product for rule in rules_for(Action.RELEASE, config.rules) for product in rule.products}
     barred = {role for rule in config.rules for role in (*rule.requesters, *rule.veto)}
     barred |= {requirement.role for rule in config.rules for requirement in rule.quorum}
+    publishers = {name: roles for name, roles in config.machines.items() if PUBLISHERS in roles}
     for target in config.settings.targets or ():
         _check_known(f"[targets.{target.name}]", [target.product], released, "product")
-    for name in sorted(config.settings.publishers):
-        if PUBLISHERS not in config.machines.get(name, ()):
-            raise invalid("not_a_publisher", name=name)
-        if extra_roles := config.machines[name] & barred:
+        if target.publisher is not None and target.publisher not in publishers:
+            raise invalid("not_a_publisher", name=target.publisher)
+    for name, roles in publishers.items():
+        if extra_roles := roles & barred:
             raise invalid("publisher_too_powerful", name=name, role=min(extra_roles))
 
 

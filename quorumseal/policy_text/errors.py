@@ -63,8 +63,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "not_a_publisher": ("A target names the publisher {name}, which is not a machine signer with the role "
         "publishers", 'After that machine has joined, add {name} = ["publishers"] under [machines].'),
     "publisher_too_powerful": ("{name} is a publisher, so it may not request, approve, or veto, but its role "
-        "{role} can",
-        "Use a separate machine signer as the publisher, and name none of its roles in a rule."),
+        "{role} can", "Use a separate machine signer, and name none of its roles in a rule."),
 
     # Offline keys.
     "offline_key_in_first_policy": ("Offline keys can be added only after the organization has been created",

@@ -16,6 +16,7 @@ from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
+from quorumseal.rules.confirmations import PendingConfirmation
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import (
     CiAccount,
@@ -228,6 +229,26 @@ def target_text(target: Target) -> str:
     when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
     emergencies = " This includes break-glass releases." if target.break_glass else ""
     return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}"
+
+
+def destinations_text(targets: Iterable[Target]) -> str:
+    """Return a phrase such as "production and widget-pypi (pypi:widget)", for an approval prompt."""
+    return all_of(
+        target.name
+        + (f" ({target.location})" if target.location else "")
+        + (' after "quorumseal publish"' if target.manual else "")
+        for target in targets
+    )
+
+
+def unconfirmed_texts(pending: PendingConfirmation) -> tuple[str, str]:
+    """Return the critical finding about an overdue confirmation, and the next step."""
+    event = f"the policy change, revocation, or hold of {time_text(pending.since)}"
+    next_step = (
+        "If its agent is stopped, start it. If it is running, the coordinator may be hiding the change from "
+        "it, so revoke its registry credentials and remove it as a witness."
+    )
+    return f'The publisher "{pending.publisher}" has not confirmed {event}', next_step
 
 
 def _enrollments_text(enrollments: Iterable[Sequence[Key]]) -> str:

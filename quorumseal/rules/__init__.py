@@ -30,7 +30,8 @@ Each new entry must first pass the kernel's rules for witnesses (W1 to W5 in doc
 that fails them is never stored. The kernel does not interpret entries of the type ``note``, so this package
 uses note entries for its own records: witnesses' cosignatures (``cosignatures``) and *declarations*, which
 are signed deadline extensions, reminders, break-glass reports, and key blocks (``extensions_and_reports`` and
-``key_blocks``). If the log contains an invalid note entry, the replay stores that entry but ignores it.
+``key_blocks``), and publishers' confirmations (``confirmations``).
+If the log contains an invalid note entry, the replay stores that entry but ignores it.
 Separately, signed documents have a ``notes`` field that the kernel also ignores. The ``notes`` field carries
 a request's deadline and the policy settings, for example (``statement_notes`` and ``policy_settings``). If
 this version cannot read all of a ``notes`` field, it refuses to grant anything that depends on the field, but

@@ -29,7 +29,6 @@ from quorumseal.rules.policy_lookup import load_policy
 from quorumseal.rules.statement_checks import read_declaration
 from quorumseal.rules.statement_notes import (
     Extension,
-    KeyBlock,
     RequestDeclaration,
     RequestNotes,
     Unreadable,
@@ -190,8 +189,8 @@ def _apply_entry(ceremony_state: CeremonyState, logged: StoredEntry) -> Ceremony
             )
         case EntryType.NOTE:
             declaration = read_declaration(read_body(entry, Envelope).payload)
-            # Key blocks are never indexed under a ceremony.
-            assert not isinstance(declaration, KeyBlock)  # noqa: S101
+            # Key blocks and confirmations are never indexed under a ceremony.
+            assert isinstance(declaration, RequestDeclaration)  # noqa: S101
             logged_declaration = LoggedDeclaration(at=entry.at, declaration=declaration)
             return replace(ceremony_state, declared=(*ceremony_state.declared, logged_declaration))
         case _:

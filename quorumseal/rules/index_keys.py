@@ -14,6 +14,7 @@ LOGS: Final = "logs"
 COMMITS: Final = "commits"
 STATUSES: Final = "statuses"
 BLOCKS: Final = "blocks"
+CONFIRMATIONS: Final = "confirmations"
 COSIGNATURES: Final = "cosignatures"
 
 

@@ -28,6 +28,7 @@ from quorumseal.rules.statement_notes import (
     Extension,
     GoAhead,
     KeyBlock,
+    PublisherConfirmation,
     Receipt,
     Reminder,
     Report,
@@ -44,6 +45,7 @@ _DECLARATIONS: Final[tuple[type[Declaration], ...]] = (
     Receipt,
     GoAhead,
     KeyBlock,
+    PublisherConfirmation,
 )
 
 

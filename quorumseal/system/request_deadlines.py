@@ -12,6 +12,7 @@ from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.rules.calendar import Duration, add_duration
 from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.rules.statement_notes import Unreadable, require_readable
 
 _MIN_MARGIN: Final = timedelta(days=7)
@@ -27,7 +28,12 @@ def end_of(span: Duration, start: datetime, settings: PolicySettings | Unreadabl
 
 
 def plan_times(
-    span: Duration | None, rule: Rule | None, settings: PolicySettings | Unreadable, *, at: datetime
+    span: Duration | None,
+    rule: Rule | None,
+    settings: PolicySettings | Unreadable,
+    *,
+    product: str,
+    at: datetime,
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry of a new request.
 
@@ -38,14 +44,16 @@ def plan_times(
         span: The time until the deadline, or None for the policy's default.
         rule: The rule for the request. A break-glass or hold rule limits the expiry to its duration.
         settings: The settings of the active policy.
+        product: The product. If it has a publisher, the default deadline leaves time for the delivery.
         at: The time at which the request is signed.
     """
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
     # If the settings are unreadable, only a hold can be requested, and its rule limits its duration.
     if isinstance(settings, Unreadable):
         return latest if span is None else end_of(span, at, settings), latest
+    limit = min(latest, at + MAX_REQUEST_AGE) if published_targets(settings, product) else latest
     deadline = (
-        min(end_of(settings.deadline, at, settings), latest) if span is None else end_of(span, at, settings)
+        min(end_of(settings.deadline, at, settings), limit) if span is None else end_of(span, at, settings)
     )
     margin = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, _MIN_MARGIN)
     return deadline, min(deadline + margin, latest)

@@ -250,7 +250,11 @@ def _draft_request(
     params: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
 ) -> Request:
     deadline, expires = plan_times(
-        None, state.policy.find_rule(Action.RELEASE, params.product), require_readable(state.settings), at=at
+        None,
+        state.policy.find_rule(Action.RELEASE, params.product),
+        state.settings,
+        product=params.product,
+        at=at,
     )
     evidence = tuple(
         Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()

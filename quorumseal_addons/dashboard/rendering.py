@@ -39,6 +39,8 @@ class PageLayout(Frozen):
     """
     shows_quotes: bool
     """Whether findings are shown with their excerpts from files and reports."""
+    alarms: tuple[tuple[str, str], ...] = ()
+    """The critical findings about the whole organization, each with its next step."""
 
     @property
     def is_pack(self) -> bool:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from quorumseal.policy_text.formatting import unconfirmed_texts
 from quorumseal.policy_text.status_size import find_size_warning
 from quorumseal.rules import index_keys
 from quorumseal.rules.approval_renewal import find_backlog
@@ -61,6 +62,17 @@ def draw_policy_events(
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
     yield from _draw_backlog(state, history, at)
+    for pending in state.unconfirmed:
+        finding, next_step = unconfirmed_texts(pending)
+        yield Notification(
+            kind="publisher-unconfirmed",
+            about=f"{pending.publisher} {pending.since}",
+            at=pending.due,
+            to=everybody(state),
+            subject=finding,
+            paragraphs=(next_step,),
+            command="quorumseal doctor",
+        )
     for proposal in proposals:
         if proposal.policy.history == state.policy.lineage:
             yield _invite_administrators(proposal, state, at)

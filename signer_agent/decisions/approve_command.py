@@ -30,6 +30,7 @@ from signer_agent.review.approval import (
     describe_approval,
     draft_approval,
     obtain_consent,
+    publication_targets,
     sign_approval,
 )
 from signer_agent.review.local_artifacts import (
@@ -117,4 +118,5 @@ def _approve(
     sign_approval(agent, draft, review, comment)
     forget_reviewed(context, request)
     result = f"You approved {subject}{describe_accepted_warnings(review.warnings)}."
-    return context.finish(release, result, {"findings": plain(review.findings)})
+    targets = plain(publication_targets(agent, request))
+    return context.finish(release, result, {"findings": plain(review.findings), "targets": targets})

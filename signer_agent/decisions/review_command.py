@@ -23,6 +23,7 @@ from signer_agent.releases.release_argument import (
     add_request_option,
     request_option,
 )
+from signer_agent.review.approval import describe_publication, publication_targets
 from signer_agent.review.evidence import read_evidence, save_evidence
 from signer_agent.review.local_artifacts import (
     FILES_MISSING,
@@ -79,7 +80,8 @@ def run(options: Options) -> int:
             )
         if context.as_json:
             digest, findings = ceremony.request.digest, plain(review.findings)
-            print_json({"record": plain(record), "request": digest, "findings": findings, "diff": diff})
+            more = {"diff": diff, "targets": plain(publication_targets(context.agent, ceremony.request))}
+            print_json({"record": plain(record), "request": digest, "findings": findings, **more})
             return ExitCode.DONE
 
         draw_review(screen, record, context.viewer, ceremony.request.digest, review.findings)
@@ -90,6 +92,8 @@ def run(options: Options) -> int:
             draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()
+        if publication := describe_publication(context.agent, ceremony.request):
+            screen.line(publication)
         if evidence and options.evidence_to is None:
             screen.command(
                 "To save the evidence:", context.repeat_command(f"--evidence-to evidence-{release.version}")

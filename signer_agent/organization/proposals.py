@@ -49,6 +49,7 @@ from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.signing import outdated_release_keys
+from signer_agent.signing.confirmations import await_confirmations
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -222,16 +223,19 @@ def report_proposal(
     if is_claimed:
         _check_removed_by(proposal, agent)
     outdated_keys = outdated_release_keys.fetch_outdated_release_keys(agent) if is_adopted else []
+    screen = open_screen(as_json=as_json)
     if as_json:
+        if is_adopted:
+            await_confirmations(agent, screen)
         awaited = () if is_adopted else awaited
         adopted = is_adopted or is_claimed
         answer = {"done": True, "proposal": name_of(proposal), "adopted": adopted, "awaited": awaited}
         answer["outdated_release_keys"] = outdated_keys
         answer["interrupted"] = [ceremony.release for ceremony in state.open_ceremonies.values() if adopted]
+        answer["unconfirmed"] = [pending.publisher for pending in agent.state.unconfirmed]
         changes = {"differences": changes_to_json(review.differences), "void": review.invalidated}
         print_json({**answer, **changes, "stale": [*competing] if adopted else []})
         return
-    screen = open_screen(as_json=False)
     if is_adopted:
         stale_signers = {member for members in competing.values() for member in members}
         _draw_adopted(
@@ -273,6 +277,7 @@ def _draw_adopted(
     agent: Agent, screen: Screen, review: ProposalReview, *, has_new_root: bool, stale_signers: set[str]
 ) -> None:
     screen.say(Severity.PROVED, "The new policy is now active.")
+    await_confirmations(agent, screen)
     if others := stale_signers - {agent.settings.name}:
         screen.line(f"Tell {all_of(others)} that the other proposals are stale and must be redrafted.")
     screen.command(

@@ -27,6 +27,7 @@ from signer_agent.releases.release_argument import (
     select_by_prefix,
     select_only_request,
 )
+from signer_agent.signing.confirmations import await_confirmations
 
 STATE_CODES: Final = {
     ReleaseState.WAITING: "release.waiting",
@@ -132,10 +133,14 @@ class CommandContext:
         """
         is_known = bool(ceremonies_of(self.agent.history, *release))
         record = self.record(release) if is_known else None
+        if not self.as_json:
+            self.screen.say(Severity.PROVED, done)
+        if record is not None and record.is_stopped and self.is_current:
+            await_confirmations(self.agent, self.screen)
         if self.as_json:
-            print_json({"done": True, "record": plain(record), **(more or {})})
+            unconfirmed = [pending.publisher for pending in self.agent.state.unconfirmed]
+            print_json({"done": True, "record": plain(record), "unconfirmed": unconfirmed, **(more or {})})
             return ExitCode.DONE
-        self.screen.say(Severity.PROVED, done)
         if not self.explain_transfer_file() and record is not None:
             draw_verdict(self.screen, record, self.viewer)
             if record.is_stopped:

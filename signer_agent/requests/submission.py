@@ -12,7 +12,7 @@ from typing import Final
 from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
-from quorumseal.frozen import replace
+from quorumseal.frozen import plain, replace
 from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
@@ -43,6 +43,7 @@ from signer_agent.review.approval import (
     describe_approval,
     draft_approval,
     obtain_consent,
+    publication_targets,
     roles_in_quorum,
     sign_approval,
 )
@@ -143,7 +144,8 @@ def _finish(context: CommandContext, params: RequestParams, request: Request, re
     if params.uploads:
         upload_release(context.agent.transport, request.digest, params.uploads)
         result += f" The coordinator has its {count_text(len(params.uploads), 'file')}."
-    return context.finish(params.release, result, {"request": request.digest})
+    targets = plain(publication_targets(context.agent, request))
+    return context.finish(params.release, result, {"request": request.digest, "targets": targets})
 
 
 def send_request(agent: Agent, draft: RequestDraft) -> Request:

@@ -23,6 +23,7 @@ from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.key_loader import SERVICES, SSH_AGENT, open_key, read_public_key, split_source
 from quorumseal.keys.ssh_agent import is_forwarded
+from quorumseal.policy_text.formatting import unconfirmed_texts
 from quorumseal.rules.statement_notes import require_readable
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.untrusted_text import shell_quote
@@ -141,6 +142,7 @@ def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
     require_readable(agent.state.settings)
     state, at = agent.state, datetime.now(UTC)
+    yield from (failed_check(*unconfirmed_texts(late)) for late in state.unconfirmed if late.due <= at)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield failed_check(f"The policy expired on {day_text(state.policy.expires)}", "To renew it", renew)

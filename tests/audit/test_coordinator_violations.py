@@ -13,11 +13,12 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules.key_blocks import keys_of
-from quorumseal.rules.statement_notes import Extension, KeyBlock, RequestNotes
+from quorumseal.rules.statement_notes import Extension, KeyBlock, PublisherConfirmation, RequestNotes
 from tests.audit.harness import AuditHarness, ask, check
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.harness.in_memory_org import ROLES, witnessed_log
 from tests.harness.keys import secret
+from tests.harness.publishers import confirm, seen_in, with_targets
 
 
 def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
@@ -354,3 +355,15 @@ def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None
     force_commit(org, resumed)
     (violation,) = ask(org, "violations")
     assert "The coordinator accepted carol's approval" in violation["says"]
+
+
+def test_a_matching_confirmation_is_accepted_and_one_from_another_log_is_a_violation() -> None:
+    org = AuditHarness(**with_targets())
+    stale = seen_in(org)
+    org.change()
+    confirm(org)
+    org.cosign_checkpoint()
+    assert check(org).exit == 0
+    org.change()
+    org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **stale), "pub").to_json())
+    assert "the publisher confirmed a different policy" in check(org).text

@@ -11,9 +11,10 @@ from quorumseal.frozen import replace
 from quorumseal_addons.dashboard.rendering import MAX_TEXT_CHARS
 from tests.dashboard.harness import FAILED, FOUNDED, PATHS, SCRIPT, DashboardHarness, busy_month, showing
 from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
-from tests.harness.documents import DAY, names, need
+from tests.harness.documents import DAY, MINUTE, names, need
 from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.publishers import with_targets
 
 
 @pytest.mark.parametrize(
@@ -185,3 +186,13 @@ def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pyt
         False,
         False,
     )
+
+
+def test_every_page_reports_an_overdue_confirmation() -> None:
+    org = OrgWithFindings(at=FOUNDED, **with_targets())
+    org.change()
+    for time, is_reported in ((14 * MINUTE, False), (MINUTE, True)):
+        org.wait(time)
+        with showing(org) as pages:
+            for path in ("/releases", "/people"):
+                assert ("has not confirmed the policy change" in pages.get(path).text) == is_reported

@@ -17,6 +17,7 @@ from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.harness.in_memory_org import POLICY, REQUESTER_ROLES, SETTINGS, witnessed_log
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.publishers import confirm, with_targets
 from tests.notifications.harness import EVERYBODY, NotificationHarness
 
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
@@ -326,3 +327,16 @@ def test_retired_releases_cause_one_message_and_not_one_each() -> None:
     org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
     assert [*org.told()] == ["acme has a new policy"]
     assert "starts a new log" in org.message("bob").notification.paragraphs[0]
+
+
+def test_everybody_is_told_when_a_publishers_confirmation_is_overdue() -> None:
+    org = NotificationHarness(at=SATURDAY_NIGHT, **with_targets())
+    org.change()
+    org.told()
+    assert org.told(14 * MINUTE) == {}
+    confirm(org)
+    assert org.told(HOUR) == {}
+    org.change()
+    org.told()
+    ((subject, recipients),) = org.told(15 * MINUTE).items()
+    assert (subject.startswith('The publisher "pub" has not confirmed'), recipients) == (True, EVERYBODY)

@@ -37,6 +37,8 @@ _REASONS: Final = {
     "extension.not_allowed": "only the requester can extend the deadline",
     "extension.too_many": "all deadline extensions were used up",
     "statement.repeated": "the same statement was already in the log",
+    "request.target_files": "a pattern of one of the product's targets matched no file",
+    "confirmation.mismatch": "the publisher confirmed a different policy or list of outcomes",
     "cosignature.needless": "its checkpoint is redundant or belongs to a different history",
 }
 

@@ -11,7 +11,7 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import format_timestamp
-from quorumseal.policy_text.formatting import format_log_verification_code
+from quorumseal.policy_text.formatting import format_log_verification_code, unconfirmed_texts
 from quorumseal.record.release_record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks
@@ -174,6 +174,9 @@ class PageHandlers:
             at=self._snapshot.at,
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,
+            alarms=tuple(
+                unconfirmed_texts(late) for late in state.unconfirmed if late.due <= self._snapshot.at
+            ),
         )
         page = render(template, frame, **values)
         require(len(page) <= MAX_PAGE_BYTES, TOO_LARGE)

@@ -14,7 +14,7 @@ from quorumseal.proofs.strict_json.objects import field_specs
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.finding_types import Finding, write_findings
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.policy_settings import PolicySettings, Target
 from quorumseal.rules.statement_notes import DecisionNotes, RequestNotes
 from quorumseal_addons.dashboard.phone.page_file import write_page
 from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness, attach
@@ -22,6 +22,7 @@ from tests.harness.authenticators import PAGE
 from tests.harness.documents import DAY, approval, request, sign, with_digest
 from tests.harness.grpc_org import now
 from tests.harness.keys import key
+from tests.harness.publishers import PYPI
 
 pytestmark = pytest.mark.slow
 
@@ -312,8 +313,43 @@ def test_the_page_knows_the_same_fields_as_the_agents() -> None:
     page = write_page("https://releases.acme.example").decode()
     for name, kind in (
         ("SETTINGS", PolicySettings),
+        ("TARGETS", Target),
         ("REQUEST_NOTES", RequestNotes),
         ("DECISION_NOTES", DecisionNotes),
     ):
         (source,) = re.findall(rf"^const {name} = .*?^[]}}]", page, re.DOTALL | re.MULTILINE)
         assert {field.name for field in field_specs(kind)} <= set(re.findall(r"\w+", source)), name
+
+
+@pytest.mark.parametrize("unknown", [{}, {"future_field": True}])
+def test_the_page_names_the_targets_of_the_signed_policy(
+    acme: PhoneHarness, phone: PhoneBrowser, unknown: dict[str, Any]
+) -> None:
+    others = replace(PYPI, name="gadget-pypi", product="gadget"), replace(PYPI, name="mirror", publisher=None)
+    targets: Any = [PYPI.to_json() | unknown, *(target.to_json() for target in others)]
+    policy = with_digest(
+        replace(acme.state.policy, notes={**(acme.state.policy.notes or {}), "targets": targets})
+    )
+    asked = request("rita", policy, now(), notes=RequestNotes(deadline=now() + DAY).to_json())
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [],
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    if unknown:
+        assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+        return
+    prompt = "will be published to widget-pypi (pypi:widget)"
+    assert prompt in phone.words.lower()
+    assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
+    phone.page.screenshot(path="/tmp/qs/targets_phone.png")
+    phone.tap("Approve anyway…", "Warnings that you accept")
+    assert prompt in phone.words.lower()
+    said["policy"] = b64encode(write_payload(acme.state.policy)).decode()
+    phone.open(asked)
+    assert "The coordinator sent a policy that does not match your link" in phone.words

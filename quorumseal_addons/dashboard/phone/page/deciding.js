@@ -37,7 +37,7 @@ function showRequest(task) {
   const more = [folded.length && countOf(folded.length, 'more finding'), isNoteFolded && reason && `${request.signer}’s reason`]
   showScreen(`${VERBS[request.action]} ${releaseOf(task)}${request.action == 'break-glass' ? '' : '?'}`,
     subtitle(reported.until ? `${requester} · open until ${formatTime(reported.until)}` : requester),
-    ...drawVerdicts(task, warnings),
+    ...drawVerdicts(task, warnings), ...drawTargets(task),
     ...reported.ratifies ? [subtitle('The coordinator reports that this request ratifies a break-glass release, which makes it a regular release.')] : [],
     ...drawFindings(shown.filter(finding => !folded.includes(finding))), ...drawDecisions(task), ...drawImages(request),
     ...isNoteFolded ? [] : note,
@@ -85,6 +85,13 @@ function drawDecisions({decisions}) {
   return section(['Decisions', element('span', '', icon('proved'), 'signatures verified on this phone')], decisions.map(draw))
 }
 
+/** The targets come from the policy that the request names by its digest, so the coordinator cannot hide one. */
+function drawTargets({targets}) {
+  const draw = ({name, location, manual}) => element('li', '', icon('fact'), element('p', '', location ? `${name} (${visible(location)})` : name),
+    element('small', '', manual ? 'after “quorumseal publish”' : ''))
+  return section(['Once approved, this release will be published to'], targets.map(draw))
+}
+
 /** An approval also covers each image's destination, so the destinations are always visible. */
 function drawImages({artifacts}) {
   const uris = [...new Set(artifacts.map(artifact => artifact.uri).filter(Boolean))]
@@ -130,6 +137,7 @@ function askToAcceptWarnings(task, shown, warnings) {
   const count = countOf(warnings.length, 'warning'), isCritical = warnings[0].mark == 'alarm'
   const [field, read] = drawReason(`Why is it acceptable to approve?${isCritical ? '' : ' (optional)'}`, isCritical)
   showScreen(`Approve ${subjectOf(task)} with ${count}?`, subtitle('Your approval will record these warnings, and colleagues and auditors can see them.'),
+    ...drawTargets(task),
     ...section(['Warnings that you accept'], warnings.map(({mark, says}) => element('li', '', icon(mark), element('p', '', visible(says))))), field)
   offer(`Accept ${count} and approve`, () => approve(task, shown, read()), 'danger whole signs')
   offer('Back', () => showRequest(task), 'whole')

@@ -33,8 +33,13 @@ const DECISION_NOTES = optional({
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
   'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'holders', 'jobs',
-  'max_extensions', 'report_within_seconds', 'sources', 'turns', 'unblocks', 'veto_window_seconds',
+  'max_extensions', 'report_within_seconds', 'sources', 'targets', 'turns', 'unblocks', 'veto_window_seconds',
 ]
+/** An approval causes publication, so the page approves nothing if a target has a field that it does not understand. */
+const TARGETS = optional(listOf({
+  name: NAME, product: NAME, files: listOf(/^[!-~]+$/, 100), location: optional(/^[!-~]{1,300}$/), publisher: optional(NAME),
+  manual: optional(flag => flag === true), break_glass: optional(flag => flag === true),
+}, Infinity))
 const UPGRADE = 'The approval page cannot read all of the request or the policy. Ask whoever hosts the page to upgrade it'
 
 const writePayload = (kind, predicate, subject = NOTHING) =>
@@ -107,6 +112,9 @@ async function openTask(answer, digest, name) {
   const isSigned = await findSigningKey(policy, request.signer, answer.request) && !opened.includes(null)
   const withheld = decisions.filter(({byPasskey, findings, wrote}) => !byPasskey && (findings === null || wrote === null))
   const knowsSettings = Object.keys(policy.notes ?? {}).every(setting => SETTINGS.includes(setting)) && !Object.keys(root.notes ?? {}).length
+    && fits(policy.notes?.targets, TARGETS)
+  const targets = (knowsSettings && request.action == 'release' && policy.notes?.targets || [])
+    .filter(({product, publisher}) => product == request.product && publisher)
   const flaws = [
     ...fits(request.notes, REQUEST_NOTES) && (knowsSettings || request.action == 'hold') ? [] : [UPGRADE],
     ...isSigned ? [] : ['A signature is invalid, or the browser is too old to verify it'],
@@ -115,7 +123,7 @@ async function openTask(answer, digest, name) {
     ...reason === null ? [`The reason given by ${request.signer} is missing or was modified`] : [],
     ...withheld.length ? [`Findings or comments from ${listNames(namesOf(withheld))} are missing or were modified`] : [],
   ]
-  return {digest, request, organisation: root.organisation, reader, key, rule, decisions, reason, flaws, reported: readReportedStatus(answer)}
+  return {digest, request, organisation: root.organisation, reader, key, rule, targets, decisions, reason, flaws, reported: readReportedStatus(answer)}
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Policy changes that give an ``InMemoryOrg`` a publisher and targets."""
+
+from typing import Any, Final
+
+from quorumseal.frozen import replace
+from quorumseal.rules.policy_settings import PUBLISHERS, AgentKey, Target
+from quorumseal.rules.statement_notes import PublisherConfirmation
+from tests.harness.documents import ARTIFACT, signer
+from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
+from tests.harness.keys import key
+
+PYPI: Final = Target(
+    name="widget-pypi", product="widget", files=(ARTIFACT,), location="pypi:widget", publisher="pub"
+)
+
+
+def with_targets(*targets: Target, **settings: Any) -> dict[str, Any]:
+    """Return the policy fields for the publisher ``pub`` and these targets."""
+    agents = (*SETTINGS.agents, AgentKey(name="pub", key=key("pub/witness")))
+    return {
+        "signers": (*POLICY.signers, signer("pub", PUBLISHERS, machine=True)),
+        "notes": replace(SETTINGS, agents=agents, targets=targets or None, **settings).to_json(),
+    }
+
+
+def seen_in(org: InMemoryOrg) -> dict[str, Any]:
+    """Return the fields of a confirmation of the organization's current policy and outcomes."""
+    return {"policy": org.state.policy.digest, "head": org.state.witness_state.head}
+
+
+def confirm(org: InMemoryOrg) -> None:
+    """Have the publisher ``pub`` confirm the current state of the log."""
+    org.declare(PublisherConfirmation, "pub", **seen_in(org))

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the format of targets, and the rules that they add for requests, extensions, and renewals."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.rules.approval_renewal import find_backlog
+from quorumseal.rules.policy_settings import Target, has_readable_settings
+from quorumseal.rules.statement_notes import DecisionNotes, Extension, RequestNotes, Unreadable
+from quorumseal.rules.target_checks import check_target_files
+from tests.harness.documents import DAY, MINUTE, subject
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.publishers import PYPI, with_targets
+from tests.kernel.results import OK, answer
+from tests.rules.submission_helpers import approves, asks, declares
+
+WHEELS = replace(PYPI, files=("widget-{version}-*.whl", "widget-{version}.tar.gz"))
+MONITORED = replace(PYPI, publisher=None)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        *(
+            {"files": (pattern,)}
+            for pattern in ("", "../a", "/a", "a/", "-a", "{name}", "a b", "a?", "\u0430.whl", "a\n")
+        ),
+        *(
+            {"location": location}
+            for location in (
+                *(
+                    "widget",
+                    "pypi:",
+                    "PyPI:widget",
+                    "pypi:widget\n",
+                    "pypi:a b",
+                    "pypi:\u202ea",
+                    "git:--upload-pack",
+                ),
+                *("git:https://alice:secret@acme.example/a", "web:https://acme.example/?token=secret"),
+            )
+        ),
+        {"publisher": None, "manual": True},
+        {"publisher": None, "break_glass": True},
+    ],
+)
+def test_a_malformed_target_makes_the_settings_unreadable(changes: dict[str, Any]) -> None:
+    assert not has_readable_settings(replace(POLICY, **with_targets(replace(PYPI, **changes))))
+
+
+@pytest.mark.parametrize(
+    "location", [None, "npm:@acme/widget", "oci:localhost:5000/a", "git:https://acme.example/a"]
+)
+def test_ordinary_locations_are_readable(location: str | None) -> None:
+    assert has_readable_settings(replace(POLICY, **with_targets(replace(WHEELS, location=location))))
+
+
+def test_two_targets_cannot_have_the_same_name() -> None:
+    assert not has_readable_settings(replace(POLICY, **with_targets(PYPI, WHEELS)))
+
+
+@pytest.mark.parametrize(
+    ("version", "files", "expected"),
+    [
+        ("1.0", "widget-1.0-py3.whl widget-1.0.tar.gz notes.txt", OK),
+        ("1.0", "widget-1.0.tar.gz", "request.target_files"),
+        ("1.0", "widget-1.0-a/b.whl widget-1.0.tar.gz", "request.target_files"),
+        ("1.0-rc.1", "widget-1.0rc1-py3.whl widget-1.0rc1.tar.gz", "request.target_files"),
+    ],
+)
+@pytest.mark.parametrize("target", [WHEELS, replace(WHEELS, publisher=None)])
+def test_every_pattern_must_match_a_file(target: Target, version: str, files: str, expected: str) -> None:
+    org = InMemoryOrg(**with_targets(target))
+    assert asks(org, version=version, artifacts=tuple(map(subject, files.split()))) == expected
+
+
+@pytest.mark.parametrize(
+    ("target", "action", "expected"),
+    [
+        (WHEELS, "break-glass", OK),
+        (replace(WHEELS, break_glass=True), "break-glass", "request.target_files"),
+        (replace(WHEELS, break_glass=True), "hold", OK),
+        (WHEELS, "revoke", OK),
+        (replace(WHEELS, product="gadget"), "release", OK),
+    ],
+)
+def test_only_the_targets_that_would_get_the_files_count(target: Target, action: str, expected: str) -> None:
+    org = InMemoryOrg()
+    org.release()
+    org.change(**with_targets(target))
+    version = "1.0" if action in ("hold", "revoke") else "1.1"
+    assert asks(org, action=action, version=version) == expected
+
+
+def test_a_break_glass_release_can_be_ratified_although_it_lacks_a_file() -> None:
+    org = InMemoryOrg(**with_targets(WHEELS))
+    org.release(action="break-glass")
+    assert asks(org, artifacts=(subject(content=b"other"),)) == "request.target_files"
+    assert asks(org) == OK
+
+
+def test_a_hold_does_not_exempt_its_files() -> None:
+    org, files = InMemoryOrg(**with_targets(PYPI)), (subject("other.zip", b"other"),)
+    org.release()
+    org.release(action="hold", artifacts=files)
+    assert asks(org, artifacts=files) == "request.target_files"
+
+
+def test_unreadable_settings_are_left_to_another_check() -> None:
+    org = InMemoryOrg()
+    assert (
+        answer(check_target_files, org.draft(), Unreadable(code="policy.unreadable", detail=""), org.store)
+        == OK
+    )
+
+
+@pytest.mark.parametrize(
+    ("target", "action", "expected"),
+    [(PYPI, "release", "delivery.deadline"), (MONITORED, "release", OK), (PYPI, "revoke", OK)],
+)
+def test_a_deadline_must_leave_time_for_the_publisher(target: Target, action: str, expected: str) -> None:
+    org = InMemoryOrg(**with_targets(target))
+    if action == "revoke":
+        org.release()
+    expires, late = org.now + 60 * DAY, RequestNotes(deadline=org.now + 30 * DAY + MINUTE)
+    assert asks(org, "alice", action, expires=expires, notes=late.to_json()) == expected
+    request = org.submit_request(action=action, expires=expires)
+    for deadline, code in ((request.signed_at + 30 * DAY, OK), (request.signed_at + 31 * DAY, expected)):
+        assert declares(org, Extension, "rita", request=request.digest, deadline=deadline) == code
+
+
+@pytest.mark.parametrize(
+    ("targets", "is_renewable"),
+    [
+        ((PYPI,), True),
+        ((replace(PYPI, name="gadget", product="gadget"), PYPI), True),
+        ((), False),
+        ((PYPI, replace(PYPI, name="mirror")), False),
+        ((replace(PYPI, location="pypi:other"),), False),
+        ((replace(PYPI, files=("*",)),), False),
+        ((replace(PYPI, publisher="ci"),), False),
+        ((replace(PYPI, manual=True),), False),
+    ],
+)
+def test_an_approval_cannot_be_renewed_after_its_targets_change(
+    targets: tuple[Target, ...], is_renewable: bool
+) -> None:
+    org = InMemoryOrg(**with_targets(PYPI))
+    request = org.approve(org.submit_request(), "alice")
+    renewal = DecisionNotes(renews=org.ceremony_state_of(request).ceremony.decisions[0].decision.digest)
+    org.change(**with_targets(*targets))
+    request = org.resume(request)
+    org.change()  # A second policy, which leaves the targets alone, must not hide the first change.
+    request = org.resume(request)
+    assert ("alice" in find_backlog(org.state, org.store, at=org.now).to_renew) == is_renewable
+    assert approves(org, request, "alice", "engineering", notes=renewal.to_json()) == (
+        OK if is_renewable else "decision.renewal"
+    )

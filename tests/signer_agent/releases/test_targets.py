@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that approvers are told where a release will be published, and that agents track confirmations."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from quorumseal.errors import ExitCode, QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.dsse import Envelope
+from tests.harness.agents import branch_of
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, MINUTE, subject
+from tests.harness.in_memory_org import POLICY, ROOT
+from tests.harness.publishers import PYPI, confirm, with_targets
+
+PRODUCTION = replace(PYPI, name="production", location=None, manual=True, break_glass=True)
+MONITORED = replace(PYPI, name="mirror", publisher=None)
+PROMPT = (
+    'Once approved, widget 1.0 will be published to production after "quorumseal publish" and '
+    "widget-pypi (pypi:widget)."
+)
+FINDING = 'The publisher "pub" has not confirmed the policy change, revocation, or hold of'
+REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
+POLICY_CHANGES = with_targets(MONITORED, PRODUCTION, PYPI)
+
+pytestmark = pytest.mark.policy(**POLICY_CHANGES)
+
+
+@pytest.fixture(autouse=True)
+def _short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("signer_agent.signing.confirmations.MAX_WAIT_SECONDS", 0.1)
+
+
+def test_the_prompt_names_the_targets_before_anything_is_signed(people: CliOrg) -> None:
+    people.run("rita", REQUEST)
+    assert PROMPT in people.run("alice", "review widget@1.0").text
+    assert f"{PROMPT} Approve widget 1.0" in people.refused("alice", "approve widget@1.0", "no").text
+
+
+@pytest.mark.parametrize("command", ["review widget@1.0", "approve widget@1.0 --yes"])
+def test_the_json_output_lists_the_targets(people: CliOrg, command: str) -> None:
+    people.run("rita", REQUEST)
+    targets = people.run("alice", f"{command} --json").json["targets"]
+    assert [(target["name"], target["location"]) for target in targets] == [
+        ("production", None),
+        ("widget-pypi", "pypi:widget"),
+    ]
+
+
+def test_an_air_gapped_approver_sees_the_targets(people: CliOrg) -> None:
+    people.run("rita", REQUEST)
+    people.run("rita", "fetch --log log.transfer")
+    people.link.is_down = True
+    assert PROMPT in people.run("alice", "approve widget@1.0 --from log.transfer --out signed --yes").text
+
+
+@pytest.mark.policy(
+    **POLICY_CHANGES, rules=tuple(replace(rule, requester_counts=True) for rule in POLICY.rules)
+)
+def test_a_requester_who_approves_sees_the_targets_that_would_get_the_release(people: CliOrg) -> None:
+    assert PROMPT in people.run("alice", REQUEST).text
+    people.run("carol", "approve widget@1.0 --yes")
+    people.build(b"fix")
+    emergency = people.run("bob", f"break-glass widget@1.1 {ARTIFACT} --reason Outage. --yes").text
+    assert 'widget 1.1 will be published to production after "quorumseal publish". ' in emergency
+    assert "will be published" not in people.run("bob", "hold widget@1.0 --reason Odd. --yes").text
+
+
+def test_a_renewal_names_the_targets_and_is_refused_after_they_change(people: CliOrg) -> None:
+    people.run("rita", REQUEST)
+    people.run("alice", "approve widget@1.0 --yes")
+    people.org.change()
+    people.run("rita", "request --reapprove --yes")
+    renewed = people.run("alice", "approve --reapprove --yes --json")
+    assert (PROMPT in renewed.text, len(renewed.json["targets"]["widget@1.0"])) == (True, 2)
+    people.org.change(**with_targets(replace(PYPI, location="pypi:other")))
+    people.run("rita", "request --reapprove --yes")
+    refused = people.refused("alice", "approve --reapprove --yes")
+    assert "The new policy changes where the release is published" in refused.text
+    assert "(pypi:other)" in people.run("alice", "approve widget@1.0 --yes").text
+
+
+def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(people: CliOrg) -> None:
+    people.build(b"other", "other.zip")
+    refused = people.refused("rita", "request widget@1.0 other.zip --yes")
+    assert f"needs a file that matches {ARTIFACT}" in refused.text
+    people.force(artifacts=(subject("other.zip", b"other"),))
+    assert people.refused("alice", "approve widget@1.0 --yes").code == "request.target_files"
+
+
+@pytest.mark.policy(**with_targets(PYPI, deadline=45 * DAY))
+def test_no_deadline_is_later_than_30_days_after_the_request(people: CliOrg) -> None:
+    assert people.refused("rita", f"{REQUEST} --deadline 31d").code == "delivery.deadline"
+    people.run("rita", REQUEST)
+    assert people.refused("rita", "extend widget@1.0 --deadline 1d --yes").code == "delivery.deadline"
+
+
+@pytest.mark.parametrize("hidden", ["revocation", "root of trust"])
+def test_hiding_a_change_from_the_publisher_causes_a_critical_finding(people: CliOrg, hidden: str) -> None:
+    org = people.org
+    org.release()
+    shown_to_publisher = branch_of(org)
+    if hidden == "revocation":
+        org.release(action="revoke")
+    else:
+        org.change(root=ROOT)
+    shown_to_publisher.release(action="hold")
+    people.link.org = shown_to_publisher
+    people.run("pub", "agent run --once")
+    notes = [stored.entry for stored in shown_to_publisher.store.find("confirmations")]
+    assert len(notes) == 1
+    people.link.org, org.now = org, shown_to_publisher.now
+    org.force("note", notes[0].body)
+
+    listed = people.run("alice", "list")
+    assert FINDING in listed.text
+    assert "revoke its registry credentials and remove it as a witness" in listed.text
+    assert FINDING in people.run("bob", "agent run --once").text
+    assert FINDING in " ".join(people.run("carol", "doctor", exit_code=ExitCode.REFUSED).out.split())
+    people.link.is_down = True
+    assert FINDING in people.run("alice", "list").text
+
+
+def test_the_finding_appears_after_15_minutes_and_ends_when_the_publisher_runs(people: CliOrg) -> None:
+    people.org.now = datetime.now(UTC).replace(microsecond=0) - 16 * MINUTE
+    people.org.change()
+    assert FINDING in people.run("alice", "list").text
+    assert FINDING not in people.run("pub", "agent run --once").text
+    assert FINDING not in people.run("alice", "list").text
+    people.org.change()
+    assert FINDING not in people.run("alice", "list").text
+
+
+def test_a_refused_confirmation_is_a_warning_and_is_retried(people: CliOrg) -> None:
+    def refuse(_: Envelope) -> None:
+        raise QuorumsealError("coordinator.unreachable")
+
+    people.org.change()
+    people.link.take = refuse
+    assert "could not confirm the log" in people.run("pub", "agent run --once").text
+    people.link.take = people.link.take_now
+    people.run("pub", "agent run --once")
+    assert people.org.state.unconfirmed == ()
+
+
+@pytest.mark.parametrize("action", ["revoke", "hold"])
+@pytest.mark.parametrize("is_running", [True, False])
+def test_the_last_approval_of_a_revocation_or_hold_waits_for_the_publisher(
+    people: CliOrg, action: str, is_running: bool
+) -> None:
+    def take(envelope: Envelope) -> None:
+        people.link.take_now(envelope)
+        if is_running and people.org.state.unconfirmed:
+            confirm(people.org)
+
+    people.org.release()
+    people.org.submit_request(action=action)
+    people.link.take = take
+    assert "The publisher" not in people.run("alice", "approve widget@1.0 --yes").text
+    expected = "has confirmed this change." if is_running else "has not confirmed this change yet."
+    assert expected in people.run("carol", "approve widget@1.0 --yes").text
+    assert ("wait" in people.link.calls) != is_running
+
+
+@pytest.mark.policy(signers=POLICY.signers)
+def test_an_organization_without_a_publisher_never_waits(people: CliOrg) -> None:
+    people.org.release()
+    people.org.submit_request(action="revoke")
+    people.run("alice", "approve widget@1.0 --yes")
+    assert "The publisher" not in people.run("carol", "approve widget@1.0 --yes").text
+    assert "wait" not in people.link.calls
