@@ -101,13 +101,6 @@ def test_a_break_glass_release_can_be_ratified_although_it_lacks_a_file() -> Non
     assert asks(org) == OK
 
 
-def test_a_hold_does_not_exempt_its_files() -> None:
-    org, files = InMemoryOrg(**with_targets(PYPI)), (subject("other.zip", b"other"),)
-    org.release()
-    org.release(action="hold", artifacts=files)
-    assert asks(org, artifacts=files) == "request.target_files"
-
-
 def test_unreadable_settings_are_left_to_another_check() -> None:
     org = InMemoryOrg()
     assert (

@@ -25,4 +25,4 @@ def test_a_running_publisher_confirms_a_policy_and_a_revocation(tmp_path: Path) 
         assert team.run("bob", "approve widget@1.0 --yes --json").json["unconfirmed"] == []
         team.run("alice", "policy edit --renew --yes")
         assert 'The publisher "publisher" has confirmed this change' in team.sign_proposal("bob").text
-        team.run("carol", "audit check")
+        assert "no rule violations" in team.run("carol", "audit check", exit_code=None).text

@@ -347,7 +347,6 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     prompt = "will be published to widget-pypi (pypi:widget)"
     assert prompt in phone.words.lower()
     assert ("gadget" in phone.words, "mirror" in phone.words) == (False, False)
-    phone.page.screenshot(path="/tmp/qs/targets_phone.png")
     phone.tap("Approve anyway…", "Warnings that you accept")
     assert prompt in phone.words.lower()
     said["policy"] = b64encode(write_payload(acme.state.policy)).decode()

@@ -38,7 +38,7 @@ const SETTINGS = [
 /** An approval causes publication, so the page approves nothing if a target has a field that it does not understand. */
 const TARGETS = optional(listOf({
   name: NAME, product: NAME, files: listOf(/^[!-~]+$/, 100), location: optional(/^[!-~]{1,300}$/), publisher: optional(NAME),
-  manual: optional(flag => flag === true), break_glass: optional(flag => flag === true),
+  manual: optional(flag => typeof flag == 'boolean'), break_glass: optional(flag => typeof flag == 'boolean'),
 }, Infinity))
 const UPGRADE = 'The approval page cannot read all of the request or the policy. Ask whoever hosts the page to upgrade it'
 
