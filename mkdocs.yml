@@ -75,6 +75,7 @@ nav:
       - docs/releasing.md
       - docs/adr/README.md
   - Reference: # the other pages of docs/ follow by themselves
+      - docs/reference/policy.md
       - docs/vocabulary.md
       - docs/specification.md
       - conformance/README.md
