@@ -89,7 +89,7 @@ def test_a_release_that_lacks_a_file_can_be_neither_requested_nor_approved(peopl
     assert people.refused("alice", "approve widget@1.0 --yes").code == "request.target_files"
 
 
-@pytest.mark.policy(**with_targets(PYPI, deadline=45 * DAY))
+@pytest.mark.policy(signers=POLICY_CHANGES["signers"], notes=with_targets(PYPI, deadline=45 * DAY)["notes"])
 def test_no_deadline_is_later_than_30_days_after_the_request(people: CliOrg) -> None:
     assert people.refused("rita", f"{REQUEST} --deadline 31d").code == "delivery.deadline"
     people.run("rita", REQUEST)
