@@ -19,6 +19,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.approval_renewal import find_predecessors
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
+from quorumseal.rules.policy_settings import Target
 from quorumseal.rules.statement_notes import require_readable
 from quorumseal.wire.grpc_client import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
@@ -232,3 +233,10 @@ def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: 
         assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
     assert len(entrance.served.state.open_ceremonies) == 1
+
+
+def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(entrance: Entrance) -> None:
+    target = Target(name="widget-pypi", product="widget", files=("widget-{version}-*.whl",))
+    settings = replace(require_readable(entrance.served.state.settings), targets=(target,))
+    change_policy(entrance, notes=settings.to_json())
+    assert (error_of(entrance.send, entrance.mint()).code, entrance.cases()) == ("request.target_files", [])
