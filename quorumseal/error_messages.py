@@ -219,6 +219,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Choose an earlier deadline."),
     ("delivery.unapproved", "{release} has not been approved, so it cannot be delivered", *_SHOW),
     ("delivery.no_publisher", "The policy has no target with a publisher for {product}", *_POLICY),
+    ("delivery.image", "This publisher cannot deliver the container image {name}",
+     "Remove the image from the target's files in the policy."),
     ("receipt.not_allowed", "The policy does not name this signer as the target's publisher", *_POLICY),
     ("receipt.too_many", "There have been too many attempts to deliver {release}", "Release a new version."),
     ("publish.not_allowed", "Only a person whose role can approve {release} can publish it", *_POLICY),

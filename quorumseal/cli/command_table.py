@@ -64,6 +64,7 @@ _CORE_COMMANDS: Final = {
     "show": Command(f"{_RELEASES}.show_command", "Show a release's status and its missing approvals"),
     "wait": Command(f"{_RELEASES}.wait_command", "Wait for the result of a request"),
     "fetch": Command(f"{_RELEASES}.fetch_command", "Download a release's bundle, or export the log"),
+    "publish": Command(f"{_REQUESTS}.publish_command", "Have the publisher deliver an approved release now"),
     "submit": Command(f"{_RELEASES}.submit_command", "Submit statements signed on an air-gapped computer"),
 
     "join": Command(f"{_ORGANIZATION}.join_command", "Join an organization with an invitation"),
@@ -106,7 +107,7 @@ GROUPS: Final = {
 HELP_SECTIONS: Final = {
     "Get started": ("try", "join"),
     "Request releases": ("request", "wait", "fetch", "remind", "extend", "cancel"),
-    "Review and approve": ("list", "show", "review", "approve", "reject", "compare", "submit"),
+    "Review and approve": ("list", "show", "review", "approve", "reject", "compare", "publish", "submit"),
     "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
     "Verify and audit": ("verify", "trust", "audit"),
     "Administer": ("policy", "key", "agent", "coordinator", "doctor"),

@@ -119,6 +119,8 @@ class Delivery(Frozen, kw_only=True):
     """The state of a release's files at one target."""
 
     target: Target
+    request: str
+    """The digest of the newest approved request for these files, which new receipts must name."""
     state: DeliveryState
     at: datetime
     """The date of the latest receipt, or the time of the approval if there is no receipt."""
@@ -152,7 +154,9 @@ def deliveries_of(
         last, last_at = (
             (outcomes[-1], receipts[-1].signed_at) if receipts else (None, newest.chain[-1].entry.at)
         )
-        result = partial(Delivery, target=target, at=last_at)
+        result = partial(Delivery, target=target, request=newest.request.digest, at=last_at)
+        # If the publisher's clock has moved backward, a new receipt would be sorted before the last one.
+        earliest = last_at if receipts else at
         if validity is Validity.REVOKED and last is DeliveryOutcome.WITHDRAWN:
             return result(state=DeliveryState.WITHDRAWN)
         if validity is Validity.REVOKED and _may_be_at_target(outcomes):
@@ -162,7 +166,7 @@ def deliveries_of(
                 return result(state=DeliveryState.NOT_WITHDRAWN)
             if failures:
                 return result(state=DeliveryState.NOT_WITHDRAWN, due=last_at + RETRY_DELAY)
-            return result(state=DeliveryState.WITHDRAWING, due=at)
+            return result(state=DeliveryState.WITHDRAWING, due=earliest)
         if last is DeliveryOutcome.DELIVERED:
             return result(state=DeliveryState.DELIVERED)
         if last is DeliveryOutcome.STARTED and at < last_at + MAX_COMMAND_TIME + RETRY_DELAY:
@@ -172,7 +176,7 @@ def deliveries_of(
             return result(state=REASONS[reason][0], reason=reason)
         if recent:
             return result(state=DeliveryState.FAILED, due=last_at + RETRY_DELAY)
-        return result(state=DeliveryState.PENDING, due=at)
+        return result(state=DeliveryState.PENDING, due=earliest)
 
     return tuple(map(delivery_to, targets))
 

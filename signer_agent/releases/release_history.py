@@ -25,7 +25,7 @@ MAX_LAST_RELEASES: Final = 10
 def last_releases(history: LogHistory, product: str) -> list[Request]:
     """Return the requests for a product's most recently approved releases, from newest to oldest."""
     commits = history.find(index_keys.released(product), newest=MAX_LAST_RELEASES)
-    return [read_payload(_request_payload(history, stored), Request) for stored in reversed(commits)]
+    return [approved_request(history, stored) for stored in reversed(commits)]
 
 
 def find_baseline(agent: Agent, request: Request) -> CeremonyState | None:
@@ -73,7 +73,7 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
     for commit in _with_progress(
         list(agent.history.find(index_keys.released(request.product))) if hashes else []
     ):
-        other = read_payload(_request_payload(agent.history, commit), Request)
+        other = approved_request(agent.history, commit)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
         if shared and other.version != request.version:
             condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
@@ -99,8 +99,7 @@ def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
     good = [history.find(index_keys.head(key.good_until), newest=1) for key in revoked]
     since = min(found[0].position if found else -1 for found in good)
     commits = [stored for stored in history.find(index_keys.COMMITS) if stored.position > since]
-    payloads = (_request_payload(history, stored) for stored in _with_progress(commits))
-    requests = (read_payload(payload, Request) for payload in payloads)
+    requests = (approved_request(history, stored) for stored in _with_progress(commits))
     invalidated = {release: find_invalidated(agent, release) for release in map(ReleaseId.of, requests)}
     return [ceremony for ceremony in invalidated.values() if ceremony is not None]
 
@@ -109,11 +108,10 @@ def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:
     return validity_of(ceremony, agent.state, agent.history, at=now()).condition
 
 
-def _request_payload(history: LogHistory, commit: StoredEntry) -> bytes:
+def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
     """Return the request that a commit entry approves. Its signature was verified when the log was synced."""
-    return read_body(
-        history.find(index_keys.statement(commit.entry.ceremony or ""))[0].entry, Envelope
-    ).payload
+    stored = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
+    return read_payload(read_body(stored.entry, Envelope).payload, Request)
 
 
 def _with_progress(commits: list[StoredEntry]) -> Iterator[StoredEntry]:

@@ -4,6 +4,7 @@
 None of the checks prompts for a passphrase.
 """
 
+import shutil
 import stat
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
@@ -31,6 +32,8 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import corrupted_replica_error, explain
 from signer_agent.replica.witness import find_witness_name
+from signer_agent.service.publisher import own_targets
+from signer_agent.service.target_command import search_path
 from signer_agent.signing import outdated_release_keys
 
 
@@ -48,6 +51,7 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
                 _examine_witness,
                 _examine_policy,
                 _examine_release_keys,
+                _examine_publisher,
             ):
                 yield from _run_check(check, agent)
 
@@ -155,3 +159,32 @@ def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
 def _examine_release_keys(agent: Agent) -> Iterator[DiagnosticResult]:
     for key in outdated_release_keys.fetch_outdated_release_keys(agent):
         yield warning(outdated_release_keys.outdated_key_warning(key), outdated_release_keys.NEXT_STEP)
+
+
+def _examine_publisher(agent: Agent) -> Iterator[DiagnosticResult]:
+    assigned, file = (
+        [target.name for target in own_targets(agent)],
+        shell_quote(str(agent.home.settings_file)),
+    )
+    for name in dict.fromkeys((*assigned, *agent.settings.publish)):
+        if (commands := agent.settings.publish.get(name)) is None:
+            yield failed_check(
+                f"The target {name} has no command", f"Add a [publish.{name}] table to {file}."
+            )
+        elif name not in assigned:
+            message = f"The policy does not assign the target {name} to {agent.settings.name}"
+            yield warning(message, "To see the targets", agent.home.command("policy show"))
+        elif missing := [
+            program for program in (commands.command[0], *commands.withdraw[:1]) if not _is_runnable(program)
+        ]:
+            message = f"The program {shell_quote(missing[0])} for the target {name} cannot be run"
+            yield failed_check(message, f"Install the program, or give its absolute path in {file}.")
+        else:
+            yield passed_check(f"The target {name} has a command")
+    if assigned and not agent.home.is_running:
+        yield failed_check("The publisher is not running", "To start it", agent.home.command("agent run"))
+
+
+def _is_runnable(program: str) -> bool:
+    """A command runs in an empty directory, so a relative path never refers to a program."""
+    return Path(shutil.which(program, path=search_path()) or "").is_absolute()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An in-memory organization in which ``pub`` delivers to the target ``index``, and ``deployer`` to ``site``."""
+"""An in-memory organization whose targets `index` and `site` have the publishers `pub` and `deployer`."""
 
 from datetime import timedelta
 from typing import Any, Final

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal publish``, which tells the publishers to deliver an approved release now."""
+
+from argparse import ArgumentParser
+from typing import Final
+
+from quorumseal.artifacts.local_copies import find_artifacts
+from quorumseal.cli.options import AgentOptions
+from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.tally import count
+from quorumseal.record.severity import Severity
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.delivery import REASONS, Delivery, DeliveryReason, DeliveryState, deliveries_of
+from quorumseal.rules.statement_notes import GoAhead
+from quorumseal.terminal.screen import progress_meter
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import shell_quote, visible
+from quorumseal.wire.artifact_transfer import upload_artifact
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.command_context import CommandContext, open_context
+from signer_agent.releases.release_argument import ReleaseArgument, add_release_argument
+from signer_agent.releases.release_history import approved_releases
+from signer_agent.signing.statements import check_draft, now, sign_and_send
+
+ABOUT: Final = """\
+Tell the publishers to deliver an approved release within the next two hours.
+This is needed for a manual target, after failed attempts, after a policy
+change, and if the last approval is more than two hours old. A delivery that is
+complete is never repeated. Your role must be able to approve the release.
+
+  quorumseal publish widget@1.0"""
+
+
+class Options(AgentOptions, ReleaseArgument, YesOption):
+    """The options of ``quorumseal publish``."""
+
+    files: tuple[str, ...]
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    help_text = "the release's files or their directory, to upload if the coordinator lacks them"
+    parser.add_argument("files", nargs="*", metavar="FILE", help=help_text)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(options: Options) -> int:
+    release = options.release
+    with open_context(options) as context:
+        agent = context.agent
+        ceremony = (approved_releases(agent.history, release) or context.ceremonies(release))[-1]
+        request = ceremony.request
+        draft = GoAhead(
+            signer=context.name, signed_at=now(), request=request.digest, policy=agent.state.policy.digest
+        )
+        deliveries = deliveries_of(ceremony, agent.state, agent.history, at=now())
+        if deliveries and all(delivery.state is DeliveryState.DELIVERED for delivery in deliveries):
+            return context.finish(release, f"{release} has already been delivered, so nothing was signed.")
+        check_draft(agent, draft)
+        if not (wanted := [delivery for delivery in deliveries if _can_proceed(delivery)]):
+            causes = (REASONS[delivery.reason][1] for delivery in deliveries if delivery.reason)
+            reason = f"{release} cannot be delivered, because {next(causes, 'the release was revoked')}"
+            command = context.command(f"show {release.argument}")
+            next_step = "Nothing was signed. To see the release's status, run:"
+            raise UserFacingError("publish.stopped", reason, next_step, command=command)
+        files = find_artifacts(request, options.files, (), progress_meter("Hashing"))
+        if other := [file for file in files if not file.matches]:
+            reason = f"{shell_quote(other[0].path)} differs from the file that was approved"
+            raise UserFacingError("artifact.other", reason, "Nothing was signed. Specify the approved files.")
+        _draw_question(context, ceremony, wanted)
+        confirm(yes=options.yes)
+        for file in files:
+            upload_artifact(
+                agent.transport, request.digest, file.sha256, file.path, progress_meter("Uploading")
+            )
+        sign_and_send(agent, draft)
+        return context.finish(release, f"You asked the publisher to deliver {release}.")
+
+
+def _can_proceed(delivery: Delivery) -> bool:
+    """Return whether a go-ahead would let the publisher deliver to a target, or keep it able to."""
+    waiting = DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED, DeliveryState.REFUSED
+    return (
+        delivery.state in (*waiting, DeliveryState.NEEDS_PUBLISH)
+        or delivery.reason is DeliveryReason.NEW_TARGET
+    )
+
+
+def _draw_question(context: CommandContext, ceremony: CeremonyState, deliveries: list[Delivery]) -> None:
+    screen, request = context.screen, ceremony.request
+    approvers = [name for seat in count(ceremony.ceremony, ceremony.policy).seats for name in seat.signers]
+    approved = f"approved {request.product} {request.version} on {time_text(ceremony.chain[-1].entry.at)}"
+    screen.say(Severity.FACT, f"{', '.join(approvers)} {approved}.")
+    if not count(ceremony.ceremony, context.agent.state.policy).is_approved:
+        screen.say(
+            Severity.WARNING, "Under the current policy, this request and its approvals are not enough."
+        )
+        screen.add("A signer, key, or rule has changed since then. Continue only if you know why.")
+    screen.line("Deliver it to these targets now? A delivery to a registry cannot be undone.")
+    screen.facts((delivery.target.name, visible(delivery.target.location or "")) for delivery in deliveries)
