@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Chooses the deliveries and withdrawals that a publisher's ``agent run`` makes, and runs them in threads.
 
-``quorumseal.rules.delivery`` decides what is due, and ``delivery_attempt`` does it. Each target has one worker,
-which makes one attempt at a time, so a registry that hangs delays no other target. A worker keeps nothing on
-disk. After a restart, the receipts in the log and in the agent's outbox say what is left to do.
+``quorumseal.rules.delivery`` decides what is due, and ``delivery_attempt`` does it. Each target has one
+worker, which makes one attempt at a time, so a registry that hangs delays no other target. A worker keeps no
+state on disk. After a restart, the receipts in the log and in the agent's outbox say what is left to do.
 """
 
 import time
@@ -44,7 +44,7 @@ class Publisher:
         self._open_agent, self._screen = open_agent, screen
         self._workers: dict[str, _Worker] = {}
         self.is_busy = False
-        """Whether an attempt was running at the last call of ``start_due``, so that another call is needed."""
+        """Whether an attempt was unfinished at the last call of ``start_due``."""
 
     def start_due(self, agent: Agent) -> None:
         """Start the most urgent attempt of each idle worker, without waiting for it."""

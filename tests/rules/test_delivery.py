@@ -9,6 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, is_latest
 from quorumseal.rules.statement_notes import GoAhead
+from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, names, revoked_keys, sign, signer, subject
 from tests.harness.in_memory_org import POLICY, InMemoryOrg, witnessed_log
 from tests.harness.keys import key, owner
@@ -26,6 +27,7 @@ from tests.rules.delivery_helpers import (
     report,
     status,
 )
+from tests.rules.submission_helpers import attempt
 
 WINDOW_CLOSED = "needs-publish window"
 
@@ -403,3 +405,48 @@ def test_latest_ignores_higher_versions_that_are_undelivered_revoked_or_not_nume
     assert (latest(request), latest(higher)) == (False, True)
     org.release("10.0", "revoke")
     assert latest(request)
+
+
+def test_a_stolen_key_pauses_delivery_only_until_it_is_blocked() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.submit_request("bob", "hold")
+    assert status(org, request) == "paused stop-requested"
+    org.block("bob", "alice carol")
+    assert status(org, request) == "pending due"
+
+
+def test_a_hidden_revocation_allows_delivery_for_two_hours_after_the_last_signature() -> None:
+    """This is a documented limit. The publisher, and then Bob, see a log that lacks the revocation."""
+    org = publishing_org()
+    request = org.release()
+    shown = branch_of(org)
+    org.release(action="revoke")
+    assert (status(org, request), status(shown, request)) == ("skipped revoked", "pending due")
+    shown.wait(2 * HOUR + SECOND)
+    shown.cosign_checkpoint()
+    assert status(shown, request) == WINDOW_CLOSED
+    publish(shown, request)
+    assert status(shown, request) == "pending due"
+
+
+def test_a_dropped_veto_does_not_stop_delivery() -> None:
+    """This is a documented limit, which is why an agent tells its owner about a veto that was not logged."""
+    org = publishing_org()
+    request = org.submit_request()
+    honest = branch_of(org)
+    assert honest.ceremony_state_of(honest.reject(request, "dan")).ending == "rejected"
+    org.approve(request)
+    org.cosign_checkpoint()
+    assert status(org, request) == "pending due"
+
+
+def test_a_former_quorum_can_release_until_the_publisher_sees_the_new_policy() -> None:
+    """This is a documented limit. The publisher sees a log that lacks the policy that removed Carol."""
+    org = publishing_org()
+    shown = branch_of(org)
+    others = (listed for listed in SIGNERS if listed.name != "carol")
+    org.change(signers=(*others, signer("carol/new", "security")))
+    request = shown.release()
+    assert status(shown, request) == "pending due"
+    assert attempt(org, org.submit, sign(request, "rita")) == "statement.policy"

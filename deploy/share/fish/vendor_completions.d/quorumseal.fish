@@ -22,6 +22,7 @@ complete -c quorumseal -n '__quorumseal_after " "' -a reject -d 'Reject a reques
 complete -c quorumseal -n '__quorumseal_after " "' -a show -d 'Show a release'"'"'s status and its missing approvals'
 complete -c quorumseal -n '__quorumseal_after " "' -a wait -d 'Wait for the result of a request'
 complete -c quorumseal -n '__quorumseal_after " "' -a fetch -d 'Download a release'"'"'s bundle, or export the log'
+complete -c quorumseal -n '__quorumseal_after " "' -a publish -d 'Have the publisher deliver an approved release now'
 complete -c quorumseal -n '__quorumseal_after " "' -a submit -d 'Submit statements signed on an air-gapped computer'
 complete -c quorumseal -n '__quorumseal_after " "' -a join -d 'Join an organization with an invitation'
 complete -c quorumseal -n '__quorumseal_after " "' -a agent -d 'Run your agent continuously'
@@ -228,6 +229,12 @@ complete -c quorumseal -n '__quorumseal_after "fetch *"' -l home -rF -d 'the age
 complete -c quorumseal -n '__quorumseal_after "fetch *"' -l from -rF -d 'air-gapped: read this log export'
 complete -c quorumseal -n '__quorumseal_after "fetch *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '__quorumseal_after "fetch *"' -l json -d 'print the result as JSON'
+complete -c quorumseal -n '__quorumseal_after "publish *"' -F
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l yes -d 'skip confirmation prompts (does not accept warnings)'
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l home -rF -d 'the agent home directory (default: ~/.quorumseal)'
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l from -rF -d 'air-gapped: read this log export'
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "submit *"' -F
 complete -c quorumseal -n '__quorumseal_after "submit *"' -l home -rF -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '__quorumseal_after "submit *"' -l json -d 'print the result as JSON'

@@ -28,6 +28,8 @@ from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of
 from tests.harness.documents import GOOD, HOUR, subject
 from tests.rules.delivery_helpers import INDEX, SIGNERS, SITE, notes_with, publish, release_again, status
 
+pytestmark = pytest.mark.slow
+
 DELIVER = 'echo "deliver $QUORUMSEAL_VERSION $(cat "$@")${QUORUMSEAL_LATEST+ as latest}" >>"$0"'
 WITHDRAW = 'echo "withdraw $QUORUMSEAL_VERSION" >>"$0"'
 TARGET = replace(INDEX, files=("*",))
@@ -91,7 +93,7 @@ class Site:
         return self.publisher.is_busy
 
     def work(self) -> list[str]:
-        """Run until nothing is due, and return the lines that the commands have written since the last call."""
+        """Run until nothing is due, and return the new lines that the commands have written."""
         for _ in range(20):
             if not self.step():
                 lines = self.ledger.read_text().splitlines()

@@ -24,6 +24,7 @@ def open_lifeline(directory: Path) -> int:
     return descriptor
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ending", "seconds", "expected"), [("exit 3", 300, 3), ("sleep 9999", 2, None)])
 def test_the_whole_process_group_is_killed_at_the_end(
     tmp_path: Path, ending: str, seconds: float, expected: int | None

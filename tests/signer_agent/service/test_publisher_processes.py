@@ -1,0 +1,220 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests of ``agent run`` as a publisher and of ``publish``, with real processes that get killed."""
+
+import os
+import random
+import signal
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from quorumseal.rules.delivery import Delivery, deliveries_of
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome
+from signer_agent.releases.release_argument import ReleaseId
+from signer_agent.releases.release_history import approved_releases
+from tests.harness.fake_clock import set_clock
+from tests.harness.process_org import MAX_COMMAND_SECONDS, TARGET, ProcessOrg, open_process_org
+
+pytestmark = pytest.mark.slow
+
+COMMANDS = """
+[publish.widget-pypi]
+command = ["sh", "{registry}/upload", "{registry}"]
+withdraw = ["sh", "-c", 'sleep 0.2; rm -f "$0/served/$QUORUMSEAL_VERSION"', "{registry}"]
+"""
+UPLOAD = """\
+cd "$1"
+cmp -s "allowed/$QUORUMSEAL_VERSION" "$2" || echo "$QUORUMSEAL_VERSION" >>forbidden
+touch "started/$QUORUMSEAL_VERSION"
+[ ! -e "down/$QUORUMSEAL_VERSION" ] || exit 1
+sleep 0.2
+cp "$2" "served/$QUORUMSEAL_VERSION"
+sleep 0.1
+"""
+
+
+class Team:
+    """An organization with a running publisher, whose registry records any upload that is not allowed."""
+
+    def __init__(self, org: ProcessOrg, target: str) -> None:
+        self.org, self.offset = org.create_organization(), timedelta(0)
+        org.add_publisher(target)
+        self.registry = org.computer("registry")
+        for name in "allowed", "started", "down", "served":
+            (self.registry / name).mkdir()
+        (self.registry / "upload").write_text(UPLOAD)
+        with (org.computer("publisher") / ".quorumseal/agent.toml").open("a") as settings:
+            settings.write(COMMANDS.format(registry=self.registry))
+        org.stop()
+        self.processes = {"coordinator": org.serve()}
+        self.start_publisher()
+
+    def start_publisher(self) -> None:
+        with (self.org.computer("publisher") / "output").open("a") as output:
+            self.processes["publisher"] = self.org.spawn(
+                "publisher", "agent run", stdout=output, stderr=output
+            )
+
+    def restart(self, name: str, while_down: Callable[[], object] = lambda: None) -> None:
+        os.kill(self.processes[name].pid, signal.SIGKILL)
+        assert self.processes[name].wait() == -signal.SIGKILL
+        while_down()
+        if name == "publisher":
+            self.start_publisher()
+        else:
+            self.processes[name] = self.org.serve()
+
+    def skip(self, span: timedelta) -> None:
+        self.offset += span
+        set_clock(self.org, self.offset)
+        self.restart("publisher", lambda: self.restart("coordinator"))
+
+    def allow(self, version: str) -> None:
+        (self.registry / "allowed" / version).write_text(f"widget {version}\n")
+
+    def revoke(self, version: str) -> None:
+        self.org.run("alice", f"revoke widget@{version} --reason broken --yes")
+        (self.registry / "allowed" / version).unlink()
+        for name in "bob", "carol":
+            self.org.run(name, f"approve widget@{version} --yes", exit_code=None)
+
+    def deliveries(self, *versions: str) -> dict[str, Delivery]:
+        """Return what Alice's copy of the log says about the deliveries."""
+        self.org.run("alice", "agent run --once")
+        with Agent(AgentHome(self.org.computer("alice") / ".quorumseal")) as agent:
+            state, at = agent.state, datetime.now(UTC) + self.offset
+            return {
+                version: deliveries_of(ceremony, state, agent.history, at=at)[0]
+                for version in versions
+                for ceremony in approved_releases(agent.history, ReleaseId("widget", version))
+            }
+
+    def states(self, *versions: str) -> dict[str, str]:
+        return {version: delivery.state for version, delivery in self.deliveries(*versions).items()}
+
+    def is_idle(self, *versions: str) -> bool:
+        """Return whether no attempt is running or due."""
+        found, at = self.deliveries(*versions).values(), datetime.now(UTC) + self.offset
+        return not any(one.state in ("pending", "delivering") or (one.due and one.due <= at) for one in found)
+
+    def served(self) -> dict[str, str]:
+        return {file.name: file.read_text() for file in (self.registry / "served").iterdir()}
+
+
+def wait_until(condition: Callable[[], bool], seconds: float = MAX_COMMAND_SECONDS) -> None:
+    ends_at = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > ends_at:
+            raise TimeoutError
+        time.sleep(0.02)
+
+
+@pytest.fixture
+def org(tmp_path: Path) -> Iterator[ProcessOrg]:
+    with open_process_org(tmp_path) as team:
+        yield team
+
+
+def test_publish_shows_the_approvers_uploads_the_files_and_starts_a_manual_delivery(org: ProcessOrg) -> None:
+    team = Team(org, f"{TARGET}manual = true\n")
+    file = org.build("1.0")
+    org.run("alice", f"request widget@1.0 {file} --no-upload --yes")
+    assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "delivery.unapproved"
+    for name in "bob", "carol":
+        org.run(name, "approve widget@1.0 --yes")
+    assert team.states("1.0") == {"1.0": "needs-publish"}
+    (org.computer("carol") / file).write_text("other")
+    assert org.run("carol", f"publish widget@1.0 {file} --yes", exit_code=3).code == "artifact.other"
+    assert org.run("publisher", "publish widget@1.0 --yes", exit_code=3).code == "publish.not_allowed"
+
+    team.allow("1.0")
+    shown = org.run("bob", f"publish widget@1.0 {file} --yes").text
+    assert "carol, bob approved widget 1.0" in shown or "bob, carol approved widget 1.0" in shown
+    assert "widget-pypi pypi:widget" in shown
+    assert "Under the current policy" not in shown
+    wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
+    assert team.served() == {"1.0": "widget 1.0\n"}
+    assert "already been delivered" in org.run("bob", "publish widget@1.0 --yes").text
+
+    team.revoke("1.0")
+    wait_until(lambda: team.states("1.0") == {"1.0": "withdrawn"})
+    assert org.run("bob", "publish widget@1.0 --yes", exit_code=3).code == "publish.stopped"
+    assert team.served() == {}
+    assert not (team.registry / "forbidden").exists()
+
+
+def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -> None:
+    team = Team(org, f"{TARGET}manual = true\n")
+    org.release("1.0")
+    org.run("carol", "key rotate --no-passphrase --yes")
+    for name in "alice", "bob":
+        if org.run(name, "policy show --json").json["proposals"]:
+            org.sign_proposal(name)
+    team.allow("1.0")
+    assert "Under the current policy" in org.run("bob", "publish widget@1.0 --yes").text
+    wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
+
+
+def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
+    org: ProcessOrg, count: Callable[..., int]
+) -> None:
+    team, seed = Team(org, TARGET), random.randrange(1 << 32)
+    choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
+    print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure
+    org.release("0.1", approvers="bob")  # This release never gets its second approval.
+    for number in range(count(4, deep=50)):
+        version, victim = f"1.{number}", choices.choice(["publisher", "coordinator"])
+        if number % 10 == 2:
+            (team.registry / "down" / version).touch()
+        org.release(version, approvers="bob")
+        team.allow(version)
+        valid.append(version)
+        approval = org.spawn("carol", f"approve widget@{version} --yes")
+        moment = choices.choice(["approving", "approved", "uploading", "uploading", "revoked"])
+        if moment != "approving":
+            approval.wait()
+        if moment in ("uploading", "revoked"):
+            with suppress(TimeoutError):
+                wait_until((team.registry / "started" / version).exists, 30)
+
+        def revoke_one() -> None:
+            revoked.append(valid.pop(choices.choice([-1, choices.randrange(len(valid))])))
+            team.revoke(revoked[-1])
+
+        if moment == "revoked":
+            revoke_one()
+        time.sleep(choices.uniform(0, 0.5))
+        revokes_meanwhile = victim == "publisher" and moment in ("approved", "uploading") and number % 2
+        team.restart(victim, revoke_one if revokes_meanwhile else lambda: None)
+        kills[f"{victim} {moment}"] += 1
+        if org.finish(approval, exit_code=None).exit:
+            org.run("carol", f"approve widget@{version} --yes", exit_code=None)
+
+    wait_until(lambda: team.is_idle(*valid, *revoked))
+    for _ in range(2):
+        team.skip(timedelta(minutes=6))
+        wait_until(lambda: team.is_idle(*valid, *revoked))
+    states = team.states(*valid, *revoked)
+    print(dict(kills), dict(Counter(states.values())))  # noqa: T201 - pytest shows this after a failure
+    assert states.keys() == {*valid, *revoked}
+    assert {states[version] for version in valid} <= {"delivered", "needs-publish"}
+    assert {states[version] for version in revoked} <= {"withdrawn", "skipped"}
+    for file in (team.registry / "down").iterdir():
+        file.unlink()
+    for version in valid:
+        if states[version] == "needs-publish":
+            assert (
+                f"quorumseal publish widget@{version}"
+                in org.run("bob", f"show widget@{version}", exit_code=None).text
+            )
+            org.run("bob", f"publish widget@{version} --yes")
+    wait_until(lambda: {*team.states(*valid).values()} <= {"delivered"})
+    assert team.served() == {version: f"widget {version}\n" for version in valid}
+    assert not (team.registry / "forbidden").exists()
+    assert "Traceback" not in (org.computer("publisher") / "output").read_text()
