@@ -63,7 +63,6 @@ def add_confirmation(
     """
     remaining = tuple(other for other in pending if other.publisher != confirmation.signer)
     require(remaining != pending, "confirmation.needless", signer=confirmation.signer)
-    require(
-        (confirmation.policy, confirmation.head) == (log.policy.digest, log.head), "confirmation.mismatch"
-    )
+    is_matching = (confirmation.policy, confirmation.head) == (log.policy.digest, log.head)
+    require(is_matching, "confirmation.mismatch")
     return remaining

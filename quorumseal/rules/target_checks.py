@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Refuses a release early if it lacks a file that one of its product's targets needs."""
 
-from quorumseal.errors import require
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.ceremony_state import ceremonies_of
 from quorumseal.rules.log_store import LogHistory
@@ -20,13 +20,9 @@ def check_target_files(request: Request, settings: PolicySettings | Unreadable, 
         return  # ``check_readable`` refuses the release.
     for target in settings.targets_for(request):
         for pattern, files in target.matches(request).items():
-            name = pattern.replace("{version}", request.version)
-            require(
-                bool(files) or _was_approved(request, history),
-                "request.target_files",
-                target=target.name,
-                pattern=name,
-            )
+            if not files and not _was_approved(request, history):
+                name = pattern.replace("{version}", request.version)
+                raise QuorumsealError("request.target_files", target=target.name, pattern=name)
 
 
 def _was_approved(request: Request, history: LogHistory) -> bool:

@@ -29,10 +29,10 @@ def end_of(span: Duration, start: datetime, settings: PolicySettings | Unreadabl
 
 def plan_times(
     span: Duration | None,
+    product: str,
     rule: Rule | None,
     settings: PolicySettings | Unreadable,
     *,
-    product: str,
     at: datetime,
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry of a new request.
@@ -42,9 +42,9 @@ def plan_times(
 
     Args:
         span: The time until the deadline, or None for the policy's default.
+        product: The product. If it has a publisher, the default deadline leaves time for the delivery.
         rule: The rule for the request. A break-glass or hold rule limits the expiry to its duration.
         settings: The settings of the active policy.
-        product: The product. If it has a publisher, the default deadline leaves time for the delivery.
         at: The time at which the request is signed.
     """
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)

@@ -249,13 +249,8 @@ def _read_claims(token: bytes) -> Any:
 def _draft_request(
     params: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
 ) -> Request:
-    deadline, expires = plan_times(
-        None,
-        state.policy.find_rule(Action.RELEASE, params.product),
-        state.settings,
-        product=params.product,
-        at=at,
-    )
+    rule = state.policy.find_rule(Action.RELEASE, params.product)
+    deadline, expires = plan_times(None, params.product, rule, state.settings, at=at)
     evidence = tuple(
         Evidence(name=name, attachment=attachment.digest) for name, attachment in attached.items()
     )

@@ -13,9 +13,9 @@ from quorumseal.cli.deadline_option import add_deadline_option
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import confirm
 from quorumseal.frozen import plain, replace
-from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.statements import Request
+from quorumseal.policy_text.formatting import quorum_text
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.rules.calendar import Duration
@@ -182,20 +182,6 @@ def _heading(request: Request, rule: Rule) -> str:
     }[request.action]
 
 
-def _quorum_text(rule: Rule) -> str:
-    roles = [need.role for need in rule.quorum if need.threshold == 1 and need.role != EVERYONE]
-    if len(roles) == len(rule.quorum) > 1:
-        return f"1 approval each from {names_text(roles, limit=len(roles))}"
-    parts = [
-        f"approval from any {count_text(need.threshold, 'person', 'people')}"
-        if need.role == EVERYONE
-        else f"{count_text(need.threshold, 'approval')} from {need.role}"
-        for need in rule.quorum
-    ]
-    text = names_text(parts, limit=len(parts))
-    return text[0].upper() + text[1:]
-
-
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
     notes = require_readable(request_notes(request))
     images = [shell_quote(image.address) for image in images_in(request.artifacts)]
@@ -217,7 +203,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     settings = require_readable(state.settings) if request.action is Action.BREAK_GLASS else None
     window = duration_text(settings.veto_window).removesuffix("s").replace(" ", "-") if settings else ""
     veto = f", followed by a {window} veto window" if window and rule.veto else ""
-    yield "Requires", _quorum_text(rule) + veto
+    yield "Requires", quorum_text(rule.quorum).capitalize() + veto
     yield "Deadline", time_text(notes.deadline)
     if settings:
         time_limit = duration_text(settings.report_within)

@@ -36,9 +36,7 @@ def confirm_log(agent: Agent) -> None:
         agent.transport.submit(sign_draft(agent, note), ())
     except QuorumsealError as error:
         if not error.code.startswith("confirmation."):  # These mean that the log has grown in the meantime.
-            agent.warn(
-                f"This publisher could not confirm the log, and will try again. {explain(error).reason}."
-            )
+            agent.warn(f"This publisher could not confirm the log yet. {explain(error).reason}.")
 
 
 def await_confirmations(agent: Agent, screen: Screen) -> None:

@@ -198,9 +198,9 @@ def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
     planned = plan_times(
         read_duration(span) if span else None,
+        "widget",
         rule(action, QUORUM, REQUESTER_ROLES),
         settings,
-        product="widget",
         at=FRIDAY,
     )
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
