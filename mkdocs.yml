@@ -44,6 +44,12 @@ nav:
       - docs/manuals/phone.md
       - docs/manuals/agent.md
       - docs/manuals/shell.md
+  - Publish:
+      - docs/how-to/publisher.md
+      - docs/how-to/publish-pypi.md
+      - docs/how-to/publish-npm.md
+      - docs/how-to/publish-directory.md
+      - docs/how-to/trusted-publishing.md
   - Sign for other tools:
       - docs/manuals/release-key.md
       - docs/manuals/shared-key.md

@@ -2,6 +2,7 @@
 """What holds for the project as a whole, and no linter knows."""
 
 import ast
+import json
 import re
 import subprocess
 import sys
@@ -88,6 +89,14 @@ def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> 
     for pin in pins:
         assert re.match(r"[a-z0-9-]+==[0-9]", pin)
         assert re.search(r"--hash=sha256:[0-9a-f]{64}", pin)
+
+
+def test_the_npm_packages_for_tests_are_pinned_with_hashes_and_name_no_registry() -> None:
+    text = (ROOT / "requirements/verdaccio/package-lock.json").read_text()
+    assert not re.search(r'https?:|"resolved"', text)
+    pins = [pin for path, pin in json.loads(text)["packages"].items() if path]
+    assert pins
+    assert all(pin["version"] and pin["integrity"].startswith("sha512-") for pin in pins)
 
 
 def test_package_go_program_readme_and_changelog_name_one_version() -> None:

@@ -65,9 +65,13 @@ def _read_package(path: str, project: str, version: str) -> PackageFile:
 def _fetch(repository: Repository, url: str, *, allow_redirects: bool) -> requests.Response:
     """Start a download. The token goes only to the upload server, because an index can link to any host."""
     session = repository.session
-    get = session.get if urlsplit(url)[:2] == urlsplit(repository.url)[:2] else requests.get
-    options = {"verify": session.verify, "allow_redirects": allow_redirects, "stream": True}
-    response = get(url, headers={"Accept": "text/html"}, timeout=_TIMEOUT_SECONDS, **options)
+    if urlsplit(url)[:2] != urlsplit(repository.url)[:2]:
+        session = requests.Session()
+        session.verify = repository.session.verify
+    headers = {"Accept": "text/html, */*;q=0.1"}
+    response = session.get(
+        url, headers=headers, timeout=_TIMEOUT_SECONDS, allow_redirects=allow_redirects, stream=True
+    )
     if response.status_code != requests.codes.not_found:
         response.raise_for_status()
     return response
@@ -91,7 +95,7 @@ def _fetch_served_hashes(repository: Repository, page: str, name: str) -> set[st
 
 def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> None:
     """Upload the packages that the index lacks, after checking that none of them conflicts with it."""
-    missing = []
+    missing, served = list[PackageFile](), set[str]()
     for package in packages:
         served = _fetch_served_hashes(repository, page, package.basefilename)
         if served - {package.sha2_digest}:
@@ -103,7 +107,8 @@ def _deliver(repository: Repository, page: str, packages: list[PackageFile]) -> 
         repository.upload(package).raise_for_status()
         for seconds in _WAITS_SECONDS:
             time.sleep(seconds)
-            if served := _fetch_served_hashes(repository, page, package.basefilename):
+            served = _fetch_served_hashes(repository, page, package.basefilename)
+            if served:
                 break
         if served != {package.sha2_digest}:
             sys.exit(f"Failed: The index does not serve {package.basefilename} as it was uploaded.")

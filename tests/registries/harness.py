@@ -83,7 +83,7 @@ def build_sdist(directory: Path, version: str = "1.0.0", pkg_info: str = "") -> 
     return path
 
 
-def npm_manifest(directory: str = "package", **fields: object) -> bytes:
+def npm_manifest(directory: str = "package", /, **fields: object) -> bytes:
     """Return a tar member with the package.json of @acme/widget 1.0.0. ``fields`` adds or replaces keys."""
     content = {"name": "@acme/widget", "version": "1.0.0"} | fields
     return entry(f"{directory}/package.json", json.dumps(content))
