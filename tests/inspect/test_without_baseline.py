@@ -126,7 +126,7 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
         ({"name": "gadget"}, {"baseline": unavailable("widget-1.0.tgz")}, ["name: gadget"]),
         ({"name": "gadget"}, {"npm_locations": ("npm:gadget",), "baseline": None}, []),
         ({"name": "@acme/widget"}, {"baseline": None, "is_first": True}, []),
-        ({"publishConfig": {"access": "public"}}, {"version": "v1.1"}, []),
+        ({"publishConfig": {"access": "public", "provenance": True}}, {"version": "v1.1"}, []),
     ],
 )
 def test_what_npm_would_publish_differently_is_a_warning_even_if_it_is_not_new(

@@ -28,6 +28,7 @@ _ROUTINE_PUBLISH_SETTING: Final = re.compile(
     r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false) )""",
     re.VERBOSE,
 )
+_REFUSED_SETTING: Final = re.compile(r"tag: |publishConfig(?!\.(?:access|provenance): )")
 _INSTALL_SETTINGS: Final = (
     *("acceptDependencies", "bundleDependencies", "bundledDependencies", "config", "cpu", "deprecated"),
     *("directories", "gypfile", "libc", "man", "os", "tag", "workspaces"),
@@ -104,13 +105,13 @@ def is_routine_publish_setting(setting: str) -> bool:
 def describe_publication(inventory: Inventory) -> tuple[str, ...]:
     """Return the name, the version, and the other settings that ``npm publish`` takes from a package.
 
-    The result is empty if there is no package.json. ``publishConfig.access`` is omitted, because it is the
-    only setting that the publisher's npm target accepts.
+    The result is empty if there is no package.json. The settings ``access`` and ``provenance`` are omitted,
+    because the publisher's npm target accepts them. It refuses a package that has any other setting.
     """
     if not (manifest := read_object(inventory.texts.get("package.json", "{}"))):
         return ()
     settings = list_publish_settings(inventory) | list_install_settings(inventory)
-    taken = (setting for setting in settings if re.match(r"tag: |publishConfig(?!\.access: )", setting))
+    taken = (setting for setting in settings if _REFUSED_SETTING.match(setting))
     return find_package_name(inventory), str(manifest.get("version", "")), *sorted(taken)
 
 
