@@ -45,7 +45,6 @@ _JOB: Final = ("To see which CI jobs the policy allows, a member can run:", "pol
 _WITNESS: Final = ("Ask a witness to run:", "agent run --once")
 _REQUEST_AGAIN: Final = ("A new request is required. For details, run:", "show {release}")
 _WITHOUT_STORAGE: Final = ("Notify the operator, or add --no-upload and share the files in another way.",)
-_UPLOAD_AGAIN: Final = ("Ask the requester to upload the files by repeating their command.",)
 _RETIRE: Final = (RETIRE_HINT, RETIRE_COMMAND)
 
 # Each row has an error code, a reason, a next step, and optionally a command. Placeholders refer to the
@@ -303,8 +302,10 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("storage.failed", "The coordinator cannot use its artifact storage", "Notify the operator."),
     ("storage.wrong_upload", "The uploaded file does not match its hash in the request",
      "Make sure that nothing modifies the file while it is being uploaded."),
-    ("storage.missing", "The coordinator does not have the file", *_UPLOAD_AGAIN),
-    ("storage.damaged", "The coordinator sent a file that does not match its hash", *_UPLOAD_AGAIN),
+    ("storage.missing", "The coordinator does not have the file",
+     "Wait until the upload is complete, or ask the requester for the file."),
+    ("storage.damaged", "The coordinator sent a file that does not match its hash",
+     "Notify the operator, and ask the requester to upload the file again."),
     ("storage.no_space", "The download cannot be saved on this computer",
      "Free up disk space, and try again."),
 

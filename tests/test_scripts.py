@@ -28,6 +28,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
+    "transfers": ("--smallest", "openssl", "(target 1)"),
     "upgrade": ("--help", "", "history."),  # A full run needs an earlier commit, which a clone may lack.
 }
 

@@ -19,7 +19,8 @@ from quorumseal.terminal.untrusted_text import shell_quote
 
 ABOUT: Final = """\
 Back up the SQLite or PostgreSQL database to a new file, and verify the backup.
-The coordinator can keep running. Backups do not include keys or settings."""
+The coordinator can keep running. Backups do not include keys, settings, or the
+release files in the artifact storage."""
 
 
 class Options(CommandOptions, DataDirOption):

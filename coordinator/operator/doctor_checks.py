@@ -62,7 +62,14 @@ def examine(directory: Path) -> Iterator[DiagnosticResult]:
     reported = set[str]()  # The running coordinator and the database checks can report the same problem.
     # The screen ends with the first problem. The process is checked last, because the advice to start it
     # helps only when nothing else is wrong.
-    parts = (_examine_database, _examine_keys, _examine_certificate, _examine_directories, _examine_process)
+    parts = (
+        _examine_database,
+        _examine_keys,
+        _examine_certificate,
+        _examine_directories,
+        _examine_artifacts,
+        _examine_process,
+    )
     for part in parts:
         found: list[DiagnosticResult] = []
         try:
@@ -263,10 +270,33 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
         yield passed_check(says)
 
 
+def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
+    """Check the artifact storage. Problems are only warnings, because releases work without it."""
+    artifacts, name = settings.artifacts, shell_quote(str(settings.artifacts.directory))
+    existing = _nearest_existing(artifacts.directory)
+    if not (existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)):
+        next_step = "Make the coordinator's user its owner, or set directory under [artifacts]."
+        yield warning(f"Uploads fail, because the coordinator cannot write to {name}", next_step)
+    elif (room := (shutil.disk_usage(existing).free >> 20) - artifacts.min_free_mib) <= 0:
+        next_step = "Free up some space, or change directory or keep_days under [artifacts]."
+        yield warning(
+            f"Uploads are stopped, because less than {artifacts.min_free_mib:,} MiB is free in {name}",
+            next_step,
+        )
+    else:
+        sizes = artifacts.open_store().list().values()
+        stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
+        yield passed_check(f"The artifact storage has {stored}, and room for {room:,} MiB more")
+
+
+def _nearest_existing(place: Path) -> Path:
+    return next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+
+
 def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     files = filter(None, (file_of(settings.database), settings.high_water_mark))
     for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
-        existing = next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+        existing = _nearest_existing(place)
         name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
         if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
             next_step = "Make the coordinator's user the owner of this directory, or configure another one."

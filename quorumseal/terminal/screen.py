@@ -106,8 +106,12 @@ def no_progress(_done: int, _total: int) -> None:
 
 
 def progress_meter(label: str) -> Progress:
-    """Return a callback that shows progress in gigabytes on a terminal, and erases the line at the end."""
-    return _meter(lambda done, total: f"{label}: {done / 1e9:.1f} of {total / 1e9:.1f} GB")
+    """Return a callback that shows a progress bar for bytes on a terminal, and erases it at the end."""
+    return _meter(
+        lambda done, total: (
+            f"{label}: [{'#' * (12 * done // total):12}] {done / 1e6:,.0f} of {total / 1e6:,.0f} MB"
+        )
+    )
 
 
 def count_meter(label: str) -> Progress:

@@ -45,8 +45,10 @@ ABOUT: Final = """\
 Review a request and sign your approval. Quorumseal compares your own copies of
 the release files with the hashes in the request. It looks for files that you
 do not specify in the directory from your "artifacts" setting, and then in the
-current directory.
+current directory. It downloads the remaining files, and the previous release
+to compare them with, from the coordinator.
 
+  quorumseal approve widget@1.0
   quorumseal approve widget@1.0 widget.tar.gz
 
 To renew your approvals after a policy change, or to reapprove releases that

@@ -39,7 +39,7 @@ Review a request without signing it. This shows the same findings as
 "quorumseal approve". Add --diff to also see the lines that changed since the
 previous release.
 
-  quorumseal review widget@1.0 widget.tar.gz
+  quorumseal review widget@1.0
   quorumseal review widget@1.0 --diff"""
 
 

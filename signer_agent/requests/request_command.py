@@ -138,7 +138,7 @@ def request_release(
             earlier = _find_earlier_request(context, release).request
             artifacts = earlier.artifacts
             download = download or require_readable(request_notes(earlier)).download
-            files = gather_files(earlier, None, ArtifactSources(), context.agent.settings, directory)
+            files = gather_files(earlier, None, ArtifactSources(), context.agent, directory)
         params = RequestParams(
             action=action,
             release=release,

@@ -18,7 +18,9 @@ from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, visible
+from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings
+from signer_agent.review.stored_artifacts import download_stored
 
 if TYPE_CHECKING:
     from signer_agent.review.images import ResolvedImage
@@ -40,7 +42,7 @@ class LocalArtifacts(Frozen):
 
     hashed: tuple[HashedFile, ...] = ()
     not_downloaded: str | None = None
-    """A message that explains why missing files were not downloaded from the requester's URL."""
+    """A message that explains why missing files were not downloaded."""
     images: "tuple[ResolvedImage, ...]" = ()
 
 
@@ -67,40 +69,46 @@ def gather_files(
     request: Request,
     address: str | None,
     sources: ArtifactSources,
-    settings: AgentSettings,
+    agent: Agent,
     private_directory: str,
     released: Sequence[Subject] = (),
 ) -> LocalArtifacts:
-    """Hash the local copies of a request's files, and look up its images in their registries.
+    """Hash or download a request's files, and look up its images in their registries.
 
     Args:
         request: The request under review.
         address: The URL that the requester provided for downloading the files, if any.
         sources: The paths that the signer specified, and whether downloading is allowed.
-        settings: The agent's settings.
+        agent: The signer's agent.
         private_directory: The directory in which to save downloaded files.
         released: The previous release's artifacts, which the images are compared with.
     """
-    files = _gather_plain_files(request, address, sources, settings, private_directory)
+    files = _gather_plain_files(request, address, sources, agent, private_directory)
     if not any(subject.uri for subject in request.artifacts):
         return files
     from signer_agent.review.images import describe_requested_images
 
-    return replace(files, images=describe_requested_images(request.artifacts, released, settings.fetch))
+    return replace(files, images=describe_requested_images(request.artifacts, released, agent.settings.fetch))
 
 
 def _gather_plain_files(
     request: Request,
     address: str | None,
     sources: ArtifactSources,
-    settings: AgentSettings,
+    agent: Agent,
     private_directory: str,
 ) -> LocalArtifacts:
-    """Hash the signer's own copies of the files, and download missing files if the signer allows it."""
+    """Use the signer's own copies, then stored files, and then the requester's URL if the signer allows it.
+
+    A local copy with the wrong hash is never replaced by a download, which would hide the difference.
+    """
+    settings = agent.settings
     hashed = find_artifacts(request, sources.paths, default_directories(settings), progress_meter("Hashing"))
     missing = [subject for subject in _missing(request, hashed) if subject.uri is None]
+    stored, failure = download_stored(agent, missing, "Downloading file")
+    hashed, missing = hashed + stored, missing[len(stored) :]
     if address is None or not missing:
-        return LocalArtifacts(hashed=tuple(hashed))
+        return LocalArtifacts(hashed=tuple(hashed), not_downloaded=failure)
 
     from quorumseal.artifacts.downloads import download_artifacts, is_allowed
     from quorumseal.system.http_client import HttpRequestError
@@ -136,7 +144,7 @@ def findings_from_files(request: Request, files: LocalArtifacts) -> Iterator[Fin
     if others or missing or not files.hashed:
         return
     if any(file.is_downloaded for file in files.hashed):
-        says = "The files match the request, but were downloaded from a URL that the requester chose"
+        says = "The downloaded files match the request, but were not compared with your own build"
         yield Finding(code="downloaded", mark=Severity.UNKNOWN, says=says)
     else:
         says = "The local copies of the files match the hashes in the request"

@@ -5,6 +5,7 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from quorumseal.rules.approval_renewal import find_predecessors
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of
 from quorumseal.rules.policy_settings import Target
 from quorumseal.rules.statement_notes import require_readable
+from quorumseal.wire.auth_tokens import AUTH_HEADER
 from quorumseal.wire.grpc_client import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.protobuf_conversion import SERVICE
@@ -28,8 +30,8 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.ci import oidc_admission
 from quorumseal_addons.ci.oidc_admission import JobResumer
 from quorumseal_addons.ci.oidc_token import JobRequestParams
-from tests.harness.documents import HOUR, rejection, subject
-from tests.harness.grpc_org import TLS, GrpcOrg, call_raw_rpc, error_of, now
+from tests.harness.documents import GOOD, HOUR, rejection, subject
+from tests.harness.grpc_org import METHODS, TLS, GrpcOrg, call_raw_rpc, error_of, now
 from tests.harness.in_memory_org import ROLES, SETTINGS, first_proposal
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
@@ -240,3 +242,43 @@ def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(entrance: Entr
     settings = replace(require_readable(entrance.served.state.settings), targets=(target,))
     change_policy(entrance, notes=settings.to_json())
     assert (error_of(entrance.send, entrance.mint()).code, entrance.cases()) == ("request.target_files", [])
+
+
+def ask_for_ticket(entrance: Entrance, token: bytes) -> wire.StartForJobResponse:
+    artifacts = [canonical_json(subject().to_json())]
+    message = wire.StartForJobRequest(artifacts=artifacts, evidence={"junit.xml": REPORT})
+    header = ((AUTH_HEADER, f"Job widget@1.0 {token.decode()}"),)
+    answer = call_raw_rpc(entrance.served, "StartForJob", message.SerializeToString(), header)
+    return wire.StartForJobResponse.FromString(answer)
+
+
+def test_a_token_that_is_in_the_log_gets_no_upload_ticket(entrance: Entrance) -> None:
+    first, second = entrance.mint(jti="first"), entrance.mint(jti="second")
+    assert ask_for_ticket(entrance, first).ticket
+    assert ask_for_ticket(entrance, first) == wire.StartForJobResponse()
+    entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
+    assert ask_for_ticket(entrance, second).ticket
+    assert [ask_for_ticket(entrance, token).ticket for token in (first, second)] == ["", ""]
+    rerun = ask_for_ticket(entrance, entrance.mint(jti="third"))
+    assert rerun.ticket
+    assert rerun.request == entrance.cases()[1].request.digest
+
+
+def test_a_ticket_can_only_upload_the_files_of_its_own_request(entrance: Entrance) -> None:
+    served, issued = entrance.served, ask_for_ticket(entrance, entrance.mint())
+    ticket = ((AUTH_HEADER, issued.ticket),)
+
+    def put(request: str, content: bytes, header: tuple[tuple[str, str]] = ticket) -> None:
+        digest, size = sha256(content).digest(), len(content)
+        message = wire.PutArtifactRequest(request=request, sha256=digest, size=size, data=content)
+        call_raw_rpc(served, "PutArtifact", message.SerializeToString(), header)
+
+    assert error_of(put, issued.request, GOOD, ((AUTH_HEADER, f"{issued.ticket}x"),)).code == "caller.token"
+    put(issued.request, GOOD)
+    assert served.link("alice").get_artifact(sha256(GOOD).digest(), 0).data == GOOD
+    other = served.submit_request("2.0")
+    assert error_of(put, other.digest, b"2.0").code == "storage.not_allowed"
+    served.approve(other)
+    assert error_of(put, other.digest, b"2.0").code == "storage.not_allowed"
+    for method in {*METHODS} - {"PutArtifact"}:
+        assert error_of(call_raw_rpc, served, method, b"", ticket).code == "caller.token"

@@ -155,7 +155,7 @@ def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Pa
     os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
     with start(downloads, program_end, program_end, TERM="xterm", NO_COLOR="1") as process:
         os.close(program_end)
-        while b"of 50.0 GB" not in shown:
+        while b"of 50,000 MB" not in shown:
             shown += os.read(terminal, 999)
         process.send_signal(signal.SIGINT)
         while b"\n" not in shown:

@@ -2,6 +2,7 @@
 """What approvers are shown, and sign, when the inspector looks into a release."""
 
 import re
+from hashlib import sha256
 
 import pytest
 
@@ -119,7 +120,7 @@ def changed_lines(people: CliOrg, who: str = "bob") -> list[str]:
     return [line["sign"] for hunk in file["hunks"] for line in hunk]
 
 
-def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_against_other_bytes(
+def test_the_change_is_read_against_local_or_stored_files_and_never_against_other_bytes(
     people: CliOrg,
 ) -> None:
     people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),))
@@ -130,10 +131,33 @@ def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_agai
     people.build(OLD, "widget-1.0.tgz")
     assert changed_lines(people) == ["-", "+"]
     (people.directory / "widget-1.0.tgz").unlink()
-    assert changed_lines(people) == ["-", "+"]
-    for kept in (people.laptops.home("bob").packages_directory / "widget").iterdir():
-        kept.write_bytes(NEW)
+    people.link.artifacts[sha256(OLD).digest()] = NEW
     assert changed_lines(people) == ["+"]
+    people.link.artifacts[sha256(OLD).digest()] = OLD
+    assert changed_lines(people) == ["-", "+"]
+    (people.laptops.home("bob").downloads_directory / sha256(OLD).hexdigest()).write_bytes(NEW)
+    assert changed_lines(people) == ["-", "+"]
+
+
+def test_a_withheld_previous_release_stops_an_unattended_approval(people: CliOrg) -> None:
+    old, new = package("1.0"), package("1.1")
+    people.org.release(artifacts=(subject("widget-1.0.tgz", old),))
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", new),))
+    people.link.artifacts[sha256(new).digest()] = new
+    assert "--accept-warnings baseline-missing" in people.refused("alice", "approve widget@1.1 --yes").text
+    people.link.artifacts[sha256(old).digest()] = old
+    people.run("alice", "approve widget@1.1 --yes")
+
+
+def test_a_stored_file_is_no_consent_to_contact_the_previous_releases_url(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.artifacts.downloads.download_artifacts", pytest.fail)
+    notes = RequestNotes(deadline=people.org.now + DAY, download="https://files.acme.example").to_json()
+    people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes)
+    people.org.submit_request(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),), notes=notes)
+    people.link.artifacts[sha256(NEW).digest()] = NEW
+    assert "baseline-missing" in warnings_of(people)
 
 
 def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> None:

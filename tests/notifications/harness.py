@@ -107,8 +107,10 @@ class FakeHost:
     def proposals(self) -> Sequence[Proposal]:
         return self.org.proposed
 
+    has_running_upload = False
+
     def is_uploading(self, _: object) -> bool:
-        return False
+        return self.has_running_upload
 
     def has_published(self, _: str) -> bool:
         return self.org.has_room

@@ -78,3 +78,14 @@ def test_the_operator_learns_who_would_not_hear_of_a_break_glass() -> None:
     org.inbox.unknown |= {"dan"}
     org.told(MINUTE)
     assert "dan would not be notified of a break-glass release" in org.host.troubles["members"]
+
+
+def test_approvers_are_invited_after_the_upload_but_break_glass_does_not_wait() -> None:
+    org = NotificationHarness()
+    org.host.has_running_upload = True
+    org.submit_request()
+    assert org.told(MINUTE) == {}
+    org.submit_request(action="break-glass", version="2.0")
+    assert "Break-glass: review widget 2.0 now" in org.told()
+    org.host.has_running_upload = False
+    assert org.told(MINUTE / 20) == {"Please review widget 1.0": "alice bob carol dan"}

@@ -45,7 +45,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         ("Start", b"\xff", "message.malformed"),
         ("GetPolicy", b"\x78\x01", "message.unknown_field"),
         ("Start", b"", "format.malformed"),
-        ("Cosign", wire.CosignRequest(note=bytes(5000)), "limit.size"),
+        ("Cosign", wire.CosignRequest(note=bytes(9000)), "limit.size"),
         ("GetRecord", wire.GetRecordRequest(product="x" * (1 << 20)), "limit.size"),
         ("GetRecord", wire.GetRecordRequest(product="\0"), "release.unknown"),
         ("ListRecords", wire.ListRecordsRequest(page_token="9" * 30), "message.malformed"),

@@ -106,3 +106,13 @@ def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None
         f"No agent or coordinator was found in {DIRECTORY} or "
         in run_operator_command("doctor", exit_code=2).text
     )
+
+
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [('directory = "log.key"', "Uploads fail"), (f"min_free_mib = {1 << 40}", "Uploads are stopped")],
+)
+def test_unusable_artifact_storage_is_reported(line: str, says: str) -> None:
+    set_up()
+    add_setting(f"[artifacts]\n{line}")
+    assert says in run_operator_command("doctor", exit_code=None).text

@@ -74,3 +74,20 @@ def test_the_logs_key_opens_only_with_its_passphrase() -> None:
     with pytest.raises(UserFacingError) as refused:
         settings().open_log_key("log.key")
     assert refused.value.code == "key.passphrase"
+
+
+def test_the_artifacts_table_overrides_only_the_settings_that_it_names() -> None:
+    assert set_up().artifacts.directory == DIRECTORY.absolute() / "artifacts"
+    add_setting('[artifacts]\ndirectory = "/srv/files"\nkeep_days = 7')
+    artifacts = settings().artifacts
+    assert (artifacts.directory, artifacts.keep_days, artifacts.min_free_mib) == (Path("/srv/files"), 7, 2048)
+
+
+@pytest.mark.parametrize(
+    "line", ["keep_day = 7", "keep_days = 1000000", "min_free_mib = -1", "directory = 1"]
+)
+def test_an_invalid_artifacts_setting_is_named(line: str) -> None:
+    set_up()
+    add_setting(f"[artifacts]\n{line}")
+    with pytest.raises(UserFacingError, match=line.split(maxsplit=1)[0]):
+        settings()

@@ -74,7 +74,7 @@ def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) 
 
 
 def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: CliOrg) -> None:
-    people.run("rita", START)
+    people.run("rita", f"{START} --no-upload")
     (people.directory / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
@@ -216,13 +216,13 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
         return page(GOOD)
 
     with serving(serve) as host:
-        people.run("rita", f"{START} --download http://{host}/dist")
+        people.run("rita", f"{START} --no-upload --download http://{host}/dist")
         (people.directory / ARTIFACT).unlink()
         assert "Available with --download" in people.refused("alice", f"{APPROVE} --yes").text
         assert "download failed" in people.refused("alice", APPROVE, "yes").text
         home = people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
-        assert "from a URL that the requester chose" in people.run("alice", f"{APPROVE} --yes").text
+        assert "not compared with your own build" in people.run("alice", f"{APPROVE} --yes").text
     assert asked == [f"/dist/{ARTIFACT}"]
 
 

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which files the coordinator keeps as time passes."""
+
+from hashlib import sha256
+
+from coordinator.artifacts.retention import ApprovedFiles, find_unapproved
+from tests.harness.documents import DAY, GOOD, subject
+from tests.harness.in_memory_org import InMemoryOrg
+
+VERSIONS = "1234"
+
+
+def release(org: InMemoryOrg, version: str, action: str = "release") -> None:
+    org.release(action=action, version=version, artifacts=(subject(content=version.encode()),))
+
+
+def kept(files: ApprovedFiles, org: InMemoryOrg, days: int) -> str:
+    """Return the versions whose files are kept after this many days."""
+    found = files.find(org.state, org.store, at=org.now + days * DAY)
+    return "".join(version for version in VERSIONS if sha256(version.encode()).digest() in found)
+
+
+def test_approved_files_expire_except_for_the_baselines() -> None:
+    org, files = InMemoryOrg(), ApprovedFiles(90 * DAY)
+    for number, version in enumerate(VERSIONS, 1):
+        release(org, version)
+        assert kept(files, org, 0) == VERSIONS[:number]
+    assert kept(ApprovedFiles(90 * DAY), org, 89) == "1234"
+    assert kept(files, org, 91) == kept(ApprovedFiles(90 * DAY), org, 91) == "34"
+
+
+def test_revoked_and_break_glass_releases_do_not_displace_a_baseline() -> None:
+    org = InMemoryOrg()
+    for version in "123":
+        release(org, version)
+    release(org, "3", "revoke")
+    org.approve(org.submit_request(action="break-glass", version="4", artifacts=(subject(content=b"4"),)))
+    assert kept(ApprovedFiles(90 * DAY), org, 91) == "12"
+
+
+def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_deadline() -> None:
+    org = InMemoryOrg()
+    deadline = org.ceremony_state_of(org.submit_request()).deadline
+    org.change()
+    assert find_unapproved(org.state, org.store, at=org.now) == {"rita": [sha256(GOOD).digest()]}
+    assert find_unapproved(org.state, org.store, at=deadline) == {}

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Approvers review and approve releases without any local files, through a real coordinator."""
+
+import pytest
+
+from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.inspect.releases import package
+
+pytestmark = [pytest.mark.slow, pytest.mark.inspected]
+
+
+def test_approvers_without_files_see_a_diff_and_a_backup_has_no_artifacts(team: ProcessOrg) -> None:
+    acme, contents = team.create_organization(), {version: package(version) for version in ("1.0", "1.1")}
+    for version, content in contents.items():
+        (acme.computer("alice") / "widget.tgz").write_bytes(content)
+        acme.run("alice", f"request widget@{version} widget.tgz --yes")
+        if version == "1.0":
+            for name in ("bob", "carol"):
+                acme.run(name, "approve widget@1.0 --yes")
+    acme.stop()
+    acme.serve()
+    for path in (acme.computer("bob") / ".quorumseal" / "downloads").iterdir():
+        path.unlink()
+
+    file, *_ = acme.run("bob", "review widget@1.1 --diff --json").json["diff"]["files"]
+    assert [line["sign"] for hunk in file["hunks"] for line in hunk] == ["-", "+"]
+    assert "The artifact storage has 2 files" in acme.run(OPERATOR, "doctor").text
+    acme.run(OPERATOR, "coordinator backup copy.backup")
+    backup = (acme.computer(OPERATOR) / "copy.backup").read_bytes()
+    assert not any(content in backup for content in contents.values())

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how ``request`` uploads files, and how ``approve`` and ``review`` download them."""
+
+import os
+import shutil
+from hashlib import sha256
+from types import SimpleNamespace
+
+import pytest
+
+from quorumseal.errors import CoordinatorError
+from quorumseal.rules.statement_notes import RequestNotes
+from signer_agent.review.stored_artifacts import download_stored
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, GOOD, subject
+
+DIGEST = sha256(GOOD).digest()
+REQUEST = f"request widget@1.0 {ARTIFACT} --yes"
+
+
+def request_elsewhere(people: CliOrg) -> None:
+    """Request widget 1.0, and leave the approvers without a local copy."""
+    people.run("rita", REQUEST)
+    (people.directory / ARTIFACT).unlink()
+
+
+@pytest.mark.parametrize("line", [REQUEST, f"break-glass widget@1.0 {ARTIFACT} --reason Down. --yes"])
+def test_a_request_uploads_its_files_unless_told_not_to(people: CliOrg, line: str) -> None:
+    assert "The coordinator has" not in people.run("rita", f"{line} --no-upload").text
+    assert "upload" not in people.link.calls
+    assert "The coordinator has its 1 file" in people.run("rita", line).text
+    assert people.link.artifacts == {DIGEST: GOOD}
+    assert len(people.ceremony_states()) == 1
+
+
+def test_repeating_an_embargoed_request_does_not_upload_local_files(people: CliOrg) -> None:
+    people.run("rita", f"{REQUEST} --no-upload")
+    people.run("rita", "request widget@1.0 --yes")
+    people.org.change()
+    people.run("rita", "request --reapprove --yes")
+    assert "upload" not in people.link.calls
+
+
+def test_a_failed_upload_keeps_the_request_and_resumes_even_after_a_policy_change(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object) -> int:
+        raise CoordinatorError("storage.full")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(people.link, "put_artifact", refuse)
+        failed = people.run("rita", REQUEST, exit_code=3)
+    assert failed.code == "storage.full"
+    assert "The request is in the log, but its upload is incomplete" in failed.text
+    people.org.change()
+    people.run("rita", "request --reapprove --yes")
+    assert "You have already requested" in people.run("rita", REQUEST).text
+    assert people.link.artifacts == {DIGEST: GOOD}
+
+
+def test_a_file_that_is_too_large_is_refused_before_anything_is_signed(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.requests.request_command.MAX_FILE_BYTES", 1)
+    assert people.refused("rita", REQUEST).code == "storage.file_size"
+    people.run("rita", f"{REQUEST} --no-upload")
+
+
+def test_an_approver_needs_no_files_and_downloads_them_only_once(people: CliOrg) -> None:
+    request_elsewhere(people)
+    findings = people.run("alice", "review widget@1.0 --json").json["findings"]
+    assert [finding["code"] for finding in findings] == ["downloaded"]
+    people.run("alice", "approve widget@1.0 --yes")
+    assert people.link.calls.count("download") == 1
+    assert list(people.directory.iterdir()) == []
+
+
+def test_a_download_never_replaces_a_local_build(people: CliOrg) -> None:
+    people.run("rita", REQUEST)
+    people.run("alice", "approve widget@1.0 --yes")
+    people.build(b"my own build")
+    assert people.refused("carol", "approve widget@1.0 --yes").code == "artifact.other"
+    assert "download" not in people.link.calls
+    assert (people.directory / ARTIFACT).read_bytes() == b"my own build"
+
+
+def test_a_swapped_file_is_not_reviewed(people: CliOrg) -> None:
+    request_elsewhere(people)
+    people.link.artifacts[DIGEST] = b"evil"
+    answer = people.refused("alice", "approve widget@1.0 --yes")
+    assert "does not match its hash" in answer.text
+    assert "--accept-warnings files-missing" in answer.text
+
+
+def test_a_full_disk_is_explained_and_a_retry_succeeds(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request_elsewhere(people)
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=0))
+        assert "Free up disk space" in people.refused("alice", "approve widget@1.0 --yes").text
+    people.run("alice", "approve widget@1.0 --yes")
+
+
+def test_a_hostile_file_name_never_becomes_a_path(people: CliOrg) -> None:
+    people.link.artifacts[DIGEST] = GOOD
+    people.force(artifacts=(subject(".ssh/authorized_keys"),))
+    people.run("alice", "review widget@1.0")
+    assert [path.name for path in people.laptops.home("alice").downloads_directory.iterdir()] == [
+        DIGEST.hex()
+    ]
+    assert list(people.directory.parent.rglob("authorized_keys")) == []
+
+
+def test_the_download_url_is_offered_only_if_the_file_is_not_stored(people: CliOrg) -> None:
+    (people.directory / ARTIFACT).unlink()
+    notes = RequestNotes(deadline=people.org.now + DAY, download="https://files.acme.example")
+    people.org.submit_request(notes=notes.to_json())
+    assert "Available with --download" in people.run("alice", "review widget@1.0").text
+    people.link.artifacts[DIGEST] = GOOD
+    assert "Available with --download" not in people.run("alice", "review widget@1.0").text
+
+
+def test_a_machine_signer_never_uses_stored_files(people: CliOrg) -> None:
+    request_elsewhere(people)
+    assert download_stored(people.laptops.synced("ci"), [subject()], "") == ([], None)
+    assert "files-missing" in people.run("ci", "review widget@1.0 --json").out
+    assert "download" not in people.link.calls
+
+
+def test_downloads_are_deleted_after_a_week_without_use(people: CliOrg) -> None:
+    request_elsewhere(people)
+    cache = people.laptops.home("alice").downloads_directory
+    cache.mkdir()
+    for name, days in (("old", 8), ("recent", 6)):
+        (cache / name).write_bytes(b"x")
+        os.utime(cache / name, (0, (people.org.now - days * DAY).timestamp()))
+    people.run("alice", "review widget@1.0")
+    assert {path.name for path in cache.iterdir()} == {"recent", DIGEST.hex()}
