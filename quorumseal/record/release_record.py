@@ -28,9 +28,10 @@ class ReleaseState(StrEnum):
     """The overall status of a release."""
 
     WAITING = "waiting"
+    NEEDS_WITNESS = "needs-witness"
+    """The release has its quorum, but its bundle is not ready until witnesses cosign the log."""
     APPROVED = "approved"
-    """The release has its quorum, but its bundle is not published until witnesses cosign the log."""
-    PUBLISHED = "published"
+    """The release is valid, and its bundle is ready. This does not mean that it was delivered anywhere."""
     REJECTED = "rejected"
     EXPIRED = "expired"
     CANCELLED = "cancelled"
@@ -114,9 +115,9 @@ class ReleaseRecord(Frozen):
 
 
 _STATES: Final = {
-    Validity.GOOD: ReleaseState.PUBLISHED,
-    Validity.PROVISIONAL: ReleaseState.PUBLISHED,
-    Validity.AWAITS_WITNESS: ReleaseState.APPROVED,
+    Validity.GOOD: ReleaseState.APPROVED,
+    Validity.PROVISIONAL: ReleaseState.APPROVED,
+    Validity.AWAITS_WITNESS: ReleaseState.NEEDS_WITNESS,
     Validity.HELD: ReleaseState.HELD,
     Validity.REVOKED: ReleaseState.REVOKED,
     Validity.REVOKED_KEY: ReleaseState.REVOKED,
@@ -255,13 +256,13 @@ def _follow_up_steps(
         if verdict.condition in _FIXED_BY_NEW_REQUEST:
             yield NextStep(who=requesters, do=PendingAction.ASK_AGAIN)
         elif verdict.break_glass and verdict.state in (
+            ReleaseState.NEEDS_WITNESS,
             ReleaseState.APPROVED,
-            ReleaseState.PUBLISHED,
             ReleaseState.LAPSED,
         ):
             yield NextStep(who=requesters, do=PendingAction.RATIFY)
     for waiting in state.cosignatures.commits:
-        if waiting.request == main.request.digest and verdict.state is ReleaseState.APPROVED:
+        if waiting.request == main.request.digest and verdict.state is ReleaseState.NEEDS_WITNESS:
             absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
             names = sorted(witness.rpartition("/")[2] for witness in absent)
             yield NextStep(who=tuple(names), do=PendingAction.WITNESS)

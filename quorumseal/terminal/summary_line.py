@@ -69,27 +69,27 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
     verdict, main = record.verdict, record.request(record.main)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
     warnings = verdict.alarms + verdict.warnings
-    published = "; bundle published" if brief else ", and its bundle is published"
+    bundle = "" if brief else ", and its bundle is ready"
     match verdict.state:
         case ReleaseState.WAITING:
             kind = "" if main.action is Action.RELEASE else f"({main.action}) "
             return Severity.WAITING, kind + _waiting_text(record, main, viewer, brief=brief)
-        case ReleaseState.APPROVED if brief:
+        case ReleaseState.NEEDS_WITNESS if brief:
             return Severity.WAITING, "is approved; waiting for a witness to cosign the log"
-        case ReleaseState.APPROVED:
-            return Severity.WAITING, f"is approved. Its bundle will be published {_ONCE_WITNESSED}"
-        case ReleaseState.PUBLISHED if verdict.break_glass:
-            return Severity.WARNING, f"is valid only{until} as a break-glass release{published}"
-        case ReleaseState.PUBLISHED if warnings:
-            return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{published}"
-        case ReleaseState.PUBLISHED if main.waivers or main.lifts:
-            return Severity.WARNING, f"is approved with an exception{published}"
-        case ReleaseState.PUBLISHED if any(
+        case ReleaseState.NEEDS_WITNESS:
+            return Severity.WAITING, f"is approved. Its bundle will be ready {_ONCE_WITNESSED}"
+        case ReleaseState.APPROVED if verdict.break_glass:
+            return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
+        case ReleaseState.APPROVED if warnings:
+            return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
+        case ReleaseState.APPROVED if main.waivers or main.lifts:
+            return Severity.WARNING, f"is approved with an exception{bundle}"
+        case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests
         ):
-            return Severity.WARNING, f"is still valid{published}"
-        case ReleaseState.PUBLISHED:
-            return Severity.PROVED, ("is approved" if brief else "has all required approvals") + published
+            return Severity.WARNING, f"is still valid{bundle}"
+        case ReleaseState.APPROVED:
+            return Severity.PROVED, f"is approved{bundle}"
         case _:
             return _stopped_text(record, main, until)
 
@@ -129,7 +129,7 @@ def _ended_text(request: RequestRecord) -> str:
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
     if request.commits_at is not None:
-        outcome = f". If no one vetoes it, its bundle will be published after that time, {_ONCE_WITNESSED}"
+        outcome = f". If no one vetoes it, its bundle will be ready after that time, {_ONCE_WITNESSED}"
         return f"can be vetoed until {time_text(request.commits_at)}{'' if brief else outcome}"
     if request.is_in_veto_window:
         return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
@@ -183,7 +183,7 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             continue
         for label, subcommand, options in _commands_for(step, record, viewer):
             commands.append((label, f"quorumseal {subcommand} {release}{which}{options}{viewer.options}"))
-    if record.verdict.state is ReleaseState.PUBLISHED and not commands:
+    if record.verdict.state is ReleaseState.APPROVED and not commands:
         commands.append(("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
     if record.is_stopped:
         commands.insert(0, status_command(viewer))

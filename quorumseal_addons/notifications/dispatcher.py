@@ -40,7 +40,7 @@ from quorumseal_addons.notifications.notification import (
     without_agent,
 )
 from quorumseal_addons.notifications.policy_events import draw_policy_events, draw_stale_proposals
-from quorumseal_addons.notifications.release_events import PUBLISHED, ReleaseEvents
+from quorumseal_addons.notifications.release_events import APPROVED, ReleaseEvents
 from quorumseal_addons.notifications.settings import ADD_ON, NotificationSettings
 
 MAX_NOTIFICATION_AGE: Final = timedelta(days=7)
@@ -247,8 +247,8 @@ class ChannelDispatcher:
             raise failure
 
     def _check_published(self, notification: Notification) -> None:
-        """Delay a "published" notification until the bundle is actually in all its locations (D2)."""
-        if notification.kind == PUBLISHED and not self._host.has_published(notification.about):
+        """Delay an "approved" notification until the bundle is actually in all its locations (D2)."""
+        if notification.kind == APPROVED and not self._host.has_published(notification.about):
             raise DeliveryError("the notification is delayed until the bundle is in all its locations")
 
     def _address(

@@ -2,7 +2,7 @@
 """Derives the notifications about a release's status.
 
 All of these notifications come from a single status of the release, so a release is never announced as both
-published and revoked.
+approved and revoked.
 """
 
 from collections.abc import Iterator, Sequence
@@ -33,9 +33,9 @@ from quorumseal_addons.notifications.notification import (
 )
 from quorumseal_addons.notifications.request_events import RequestEvents, count_warnings, describe_approvals
 
-PUBLISHED: Final = "published"
-MIN_PUBLISHED_TIME: Final = timedelta(seconds=10)
-"""Delays a "published" notification, because an agent may cosign the log just before it revokes a release."""
+APPROVED: Final = "approved"
+MIN_APPROVED_TIME: Final = timedelta(seconds=10)
+"""Delays an "approved" notification, because an agent may cosign the log just before it revokes a release."""
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
 
 
@@ -56,8 +56,8 @@ class ReleaseEvents:
         verdict = self._record.verdict
         return (
             any(request.is_open for request in self._record.requests)
-            or verdict.state in (ReleaseState.APPROVED, ReleaseState.HELD)
-            or (verdict.state is ReleaseState.PUBLISHED and verdict.break_glass)
+            or verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
+            or (verdict.state is ReleaseState.APPROVED and verdict.break_glass)
         )
 
     def draw(self) -> Iterator[Notification]:
@@ -70,7 +70,7 @@ class ReleaseEvents:
             pass  # A new log can retire thousands of releases, and everyone is told about the new log.
         elif record.is_stopped:
             yield self._stopped_notice()
-        elif verdict.state is ReleaseState.APPROVED:
+        elif verdict.state is ReleaseState.NEEDS_WITNESS:
             yield self._witness_notice()
         elif verdict.state is ReleaseState.LAPSED:
             end = min(verdict.until or record.as_of, record.as_of)
@@ -80,8 +80,8 @@ class ReleaseEvents:
         elif verdict.condition is Validity.UNWITNESSED:
             subject = f"Not witnessed in time: {self._name}"
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
-        elif verdict.state is ReleaseState.PUBLISHED:
-            yield from self._draw_published()
+        elif verdict.state is ReleaseState.APPROVED:
+            yield from self._draw_approved()
         for request in record.requests:
             yield from RequestEvents(record, request, self._ceremonies[request.digest], self._state).draw()
         yield from self._draw_reports_due()
@@ -143,7 +143,7 @@ class ReleaseEvents:
         )
         return replace(notice, to=notice.to | {*witnesses}, command="quorumseal agent run --once")
 
-    def _draw_published(self) -> Iterator[Notification]:
+    def _draw_approved(self) -> Iterator[Notification]:
         record, main = self._record, self._main
         is_in_doubt = any(request.is_open and not request.action.releases for request in record.requests)
         since = max([self._ceremony.chain[-1].entry.at, *self._ceremony.witnessed.values()])
@@ -170,7 +170,7 @@ class ReleaseEvents:
         elif not is_in_doubt:
             subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
             notice = self._status_notice(
-                PUBLISHED, subject, *describe_approvals(main), at=since + MIN_PUBLISHED_TIME
+                APPROVED, subject, *describe_approvals(main), at=since + MIN_APPROVED_TIME
             )
             yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
 

@@ -118,7 +118,7 @@ class RequestEvents:
         steps = (step for step in self._record.next if step.request == self._request.digest)
         able = frozenset(name for step in steps if step.do is PendingAction.VETO for name in step.who)
         until = time_text(end).rpartition(", ")[2]
-        outcome = "If no one vetoes it, its bundle will be published after that time, once a witness cosigns."
+        outcome = "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
         advice = "If you agree, do nothing. Otherwise, review the request and reject it."
         yield self._break_glass_alert(able, "veto", f"can be vetoed by you until {until}", advice, outcome)
         yield self._break_glass_alert(

@@ -31,7 +31,7 @@ from signer_agent.signing.confirmations import await_confirmations
 
 STATE_CODES: Final = {
     ReleaseState.WAITING: "release.waiting",
-    ReleaseState.APPROVED: "release.waiting",
+    ReleaseState.NEEDS_WITNESS: "release.waiting",
     ReleaseState.REJECTED: "ceremony.vetoed",
     ReleaseState.CANCELLED: "ceremony.cancelled",
     ReleaseState.EXPIRED: "ceremony.expired",

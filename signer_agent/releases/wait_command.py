@@ -20,16 +20,16 @@ from signer_agent.releases.release_argument import ReleaseArgument, ReleaseId, a
 
 ABOUT: Final = """\
 Wait until all open requests for a release have been decided. If you are a
-witness, your agent cosigns the log while it waits, so that the bundle of an
-approved release can be published.
+witness, your agent cosigns the log while it waits, so that an
+approved release becomes valid.
 
 Exit codes:
-  0  The release is approved, and its bundle is published.
+  0  The release is approved, and its bundle is ready.
   3  The request was rejected, canceled, or interrupted by a policy change, or
      it expired.
   4  The release is revoked or on hold, or its break-glass approval expired.
   5  The request is still waiting.
-  6  The release has only a break-glass approval, and its bundle is published.
+  6  The release has only a break-glass approval, and its bundle is ready.
   7  The status cannot be determined right now."""
 
 _MAX_RPC_SECONDS: Final = 30.0
@@ -61,7 +61,7 @@ def run(options: Options) -> int:
     else:
         draw_verdict(context.screen, record, context.viewer)
         draw_next_steps(context.screen, record, context.viewer)
-    if record.verdict.state is ReleaseState.PUBLISHED:
+    if record.verdict.state is ReleaseState.APPROVED:
         return ExitCode.PROVISIONAL if record.verdict.break_glass else ExitCode.DONE
     return exit_code_of(STATE_CODES[record.verdict.state])
 
@@ -84,7 +84,7 @@ def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRec
         else:
             record = context.record(release)
             has_open_request = any(request.is_open for request in record.requests)
-            is_open = record.verdict.state is ReleaseState.APPROVED or has_open_request
+            is_open = record.verdict.state is ReleaseState.NEEDS_WITNESS or has_open_request
             if not is_open or time.monotonic() >= end:
                 return record
             if not has_shown_status and not context.as_json and sys.stdout.isatty():

@@ -145,7 +145,7 @@ def change_reason(pack: Path) -> None:
     [
         (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not match"),
         (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not match"),
-        (rewrite("records.jsonl", "published", "revoked"), "records.jsonl does not match"),
+        (rewrite("records.jsonl", "approved", "revoked"), "records.jsonl does not match"),
         (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not match"),
         (
             rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),

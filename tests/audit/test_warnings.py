@@ -32,7 +32,7 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
     for by, *findings in approvals:
         org.approve(asked, by, notes=org.decision_notes(*findings))
     org.cosign_checkpoint()
-    assert ask(org, "releases")[0]["state"] in ("approved", "published")
+    assert ask(org, "releases")[0]["state"] in ("needs-witness", "approved")
     return org
 
 

@@ -54,7 +54,7 @@ from tests.harness.publishers import with_targets
         ("/search?find=widget@2.1", "Results 1"),
         ("/search?find=bob", "Results 1 Release Outcome Findings Approved by Date Took widget 2.3"),
         ("/search?find=0814305f8cfb", "Results 1 Release Outcome Findings Approved by Date Took widget 2.4"),
-        ("/releases.csv", "widget@2.0,published,no,alice carol,1,425"),
+        ("/releases.csv", "widget@2.0,approved,no,alice carol,1,425"),
     ],
 )
 def test_a_page_says_what_happened(month: DashboardHarness, path: str, said: str) -> None:

@@ -36,7 +36,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
     team.sign_proposal("bob")
     vault.call("POST", "transit/keys/story-ci/config", min_encryption_version=2)
     team.release("1.0", by="bob", approvers="ci carol")
-    assert team.state("1.0") == "published"
+    assert team.state("1.0") == "approved"
 
     assert re.search(r"hv:story-ci/2#[^·]+ is available", team.run("ci", "doctor").text)  # a long path wraps
     with vault.sealed():

@@ -115,7 +115,7 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     org.approve(org.approve(org.submit_request(), "alice", notes=org.decision_notes(SCRIPT)), "carol")
     org.cosign_checkpoint()
     assert show(org) == dedent("""\
-        ! widget 1.0 is approved with 1 warning, and its bundle is published.
+        ! widget 1.0 is approved with 1 warning, and its bundle is ready.
 
         Findings signed by alice
           ✗ │ A new script runs
@@ -192,14 +192,14 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
 @pytest.mark.parametrize(
     ("actions", "days", "mark", "words"),
     [
-        ("release", 0, Severity.PROVED, "has all required approvals, and its bundle is published"),
+        ("release", 0, Severity.PROVED, "is approved, and its bundle is ready"),
         ("release revoke", 0, Severity.CRITICAL, "is revoked"),
         ("release hold", 0, Severity.CRITICAL, "is on hold until 7 Jan 2027, 09:02 UTC"),
         (
             "break-glass",
             0,
             Severity.WARNING,
-            "is valid only until 7 Jan 2027, 09:01 UTC as a break-glass release, and its bundle is published",
+            "is valid only until 7 Jan 2027, 09:01 UTC as a break-glass release, and its bundle is ready",
         ),
         ("break-glass", 3, Severity.CRITICAL, "is no longer valid because its break-glass approval expired"),
     ],
@@ -247,7 +247,7 @@ def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
     org.reject(org.submit_request(version="2.0"), "dan")
     records = [org.record(version) for version in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
-        ! widget@1.0   still valid; bundle published
+        ! widget@1.0   still valid
           ○ The hold on widget 1.0 is waiting for you or dan. The deadline is in 2
             days.
         ○ widget@10.0  waiting for you or dan; deadline in 2 days; 1 warning

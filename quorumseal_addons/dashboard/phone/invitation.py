@@ -55,7 +55,7 @@ def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None
         sys.stdout.writelines(_BLACK_ON_WHITE.format(row) + "\n" for row in _qr_rows(link))
     screen.say(
         Severity.WARNING,
-        "A phone cannot act as a witness, so a bundle is published only after a witness's agent comes online."
+        "A phone cannot act as a witness, so a bundle is ready only after a witness's agent comes online."
         " To avoid delays, run such an agent on a server that you, the operator, do not control.",
     )
     screen.line(f"{name} needs notifications to receive approval links. If {name} is not yet listed under")

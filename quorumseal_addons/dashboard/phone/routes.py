@@ -51,9 +51,9 @@ from quorumseal_addons.dashboard.web.render_pool import BUSY, RenderPool
 NOT_ASKED: Final = "phone.not_asked"
 """The error code for both an unauthorized and an unknown request, so that callers cannot tell them apart."""
 _STATUS_BY_VALIDITY: Final = {
-    Validity.GOOD: "published",
-    Validity.PROVISIONAL: "published",
-    Validity.AWAITS_WITNESS: "approved",
+    Validity.GOOD: "approved",
+    Validity.PROVISIONAL: "approved",
+    Validity.AWAITS_WITNESS: "needs-witness",
 }
 
 TOO_LARGE: Final = "phone.too_large"

@@ -17,7 +17,7 @@ from quorumseal_addons.dashboard.views.release_list import badge_of, is_routine
 
 MAX_EVENTS: Final = 100
 """Limits the timeline, so that a signer cannot make the page too large to display by adding events."""
-_NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.PUBLISHED)
+_NORMAL_STATES: Final = (ReleaseState.WAITING, ReleaseState.APPROVED)
 
 
 class Banner(Frozen, kw_only=False):
@@ -76,7 +76,7 @@ class ReleaseView:
         """Yield a banner for each unusual status or exception. The template adds the banner for warnings."""
         record, verdict = self.record, self.record.verdict
         if verdict.break_glass or verdict.state not in _NORMAL_STATES:
-            is_provisional = verdict.break_glass and verdict.state is ReleaseState.PUBLISHED
+            is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
             more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
         for request in self.requests:

@@ -27,8 +27,8 @@ class Badge(Frozen, kw_only=False):
 
 _BADGES: Final = {
     ReleaseState.WAITING: Badge("waiting", "Waiting"),
-    ReleaseState.APPROVED: Badge("waiting", "Needs witness"),
-    ReleaseState.PUBLISHED: Badge("out", "Approved"),
+    ReleaseState.NEEDS_WITNESS: Badge("waiting", "Needs witness"),
+    ReleaseState.APPROVED: Badge("out", "Approved"),
     ReleaseState.REJECTED: Badge("ended", "Rejected"),
     ReleaseState.EXPIRED: Badge("ended", "Expired"),
     ReleaseState.CANCELLED: Badge("ended", "Canceled"),
@@ -87,7 +87,7 @@ class WaitingRow(Frozen):
 def badge_of(record: ReleaseRecord) -> Badge:
     """Return the status badge of a release."""
     verdict = record.verdict
-    is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.APPROVED, ReleaseState.PUBLISHED)
+    is_alive = verdict.state in (ReleaseState.WAITING, ReleaseState.NEEDS_WITNESS, ReleaseState.APPROVED)
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
 
 

@@ -31,8 +31,8 @@ MAX_PAGE_BYTES: Final = 4 << 20
 _MAX_QUERY_CHARS: Final = 200
 _COLUMNS: Final = "date release state break_glass approvers warnings minutes"
 _CSV_STATES: Final = {
-    "Needs witness": "approved",
-    "Approved": "published",
+    "Needs witness": "needs-witness",
+    "Approved": "approved",
     "Canceled": "cancelled",
     "On hold": "held",
     "No longer valid": "lapsed",

@@ -84,7 +84,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     serving.kill()
     team.run("bob", "list")  # After a database is moved, the coordinator waits for the witnesses.
     team.release("1.0", approvers="bob")
-    assert team.state("1.0") == "published"
+    assert team.state("1.0") == "approved"
 
 
 @pytest.mark.slow

@@ -29,8 +29,8 @@ def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, p
     assert "ublished" not in phone.words
     assert acme.despite(asked) == set()
     acme.witness()
-    phone.page.get_by_text("Bundle published").wait_for()
-    assert acme.record(asked).verdict.state is ReleaseState.PUBLISHED
+    phone.page.get_by_text("Bundle ready").wait_for()
+    assert acme.record(asked).verdict.state is ReleaseState.APPROVED
 
 
 def test_the_record_says_despite_which_warnings_a_phone_approved(

@@ -38,7 +38,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
         phone.tap("Approve", "waiting for a witness")  # two: the button
         assert phone.signatures == before + 1  # three: the finger
         team.publish("widget@1.0")
-        phone.page.get_by_text("Bundle published").wait_for()
+        phone.page.get_by_text("Bundle ready").wait_for()
     assert "pia" in team.verify("1.0").text
     verified = team.verify("1.0", "--json").json
     assert (verified["verified"], verified["post_quantum"]) == (True, False)  # A passkey is classical.

@@ -31,7 +31,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
     skip_time(team, PAST_THE_WINDOW)
 
     assert (
-        "as a break-glass release, and its bundle is published"
+        "as a break-glass release, and its bundle is ready"
         in team.run("alice", "wait widget@1.1", exit_code=6).text
     )
     assert "rejected by carol" in team.run("alice", "fetch widget@1.0", exit_code=3).text

@@ -86,7 +86,7 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     assert "! The key that signed this proposal for alice is blocked" in signed.text
     assert "! Unblock a key of carol: SHA256:" in signed.text
     team.release("1.1", approvers="carol")
-    assert (team.state("1.0"), team.state("1.1")) == ("published", "published")
+    assert (team.state("1.0"), team.state("1.1")) == ("approved", "approved")
     lost = team.run("bob", "audit check --json", exit_code=None).json["to_explain"]["keys"]
     assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
 

@@ -26,7 +26,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
     waiting = acme.spawn("alice", "wait widget@1.0")
     (acme.computer("carol") / "widget-1.0.tar.gz").write_text("other bytes")
     acme.run("carol", "approve widget@1.0 widget-1.0.tar.gz --yes", exit_code=3)
-    assert "is published" in acme.run("carol", f"approve widget@1.0 {acme.build('1.0')} --yes").text
+    assert "its bundle is ready" in acme.run("carol", f"approve widget@1.0 {acme.build('1.0')} --yes").text
     acme.finish(waiting)
 
     acme.publish("widget@1.0")

@@ -35,7 +35,7 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
 
     skip_time(acme, timedelta(days=3, hours=1))
 
-    assert "is published" in acme.run("alice", "wait widget@1.0").text
+    assert "its bundle is ready" in acme.run("alice", "wait widget@1.0").text
     acme.publish("--status")
     assert verified(acme) == (0, None)
 
@@ -53,7 +53,7 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
     ]
     for screen in (approved, *(result.text for result in answers)):  # D3
         assert "revoked" in screen
-        assert "published" not in screen.lower()
+        assert "is ready" not in screen
 
     acme.publish("--status")
     assert verified(acme) == (4, "release.revoked")

@@ -72,7 +72,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
         assert team.run("bob", f"policy sign {name} {doubt} --yes", exit_code=3).code == "proposal.unsafe"
     signed = team.run("bob", f"{pasted} --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
-    assert (team.state("1.0"), team.state("1.1")) == ("published", "revoked")
+    assert (team.state("1.0"), team.state("1.1")) == ("approved", "revoked")
     team.release("1.2", approvers="bob carol-new")
 
 

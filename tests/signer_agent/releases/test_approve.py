@@ -32,7 +32,7 @@ def approval_of(people: CliOrg) -> Approval:
 def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(people: CliOrg) -> None:
     people.run("rita", START)
     assert "is waiting for carol or dan" in people.run("alice", APPROVE, "yes").text
-    assert "its bundle is published" in people.run("carol", f"{APPROVE} --yes").text
+    assert "its bundle is ready" in people.run("carol", f"{APPROVE} --yes").text
     assert "already approved" in people.refused("carol", f"{APPROVE} --yes", exit_code=0).text
     assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
 

@@ -47,7 +47,7 @@ def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbe
     robbed.run("bob", "approve --reapprove archive", "yes")
     robbed.refused("bob", "approve --reapprove archive", exit_code=0)
     records = robbed.run("carol", "approve --reapprove archive --yes --json").json["releases"]
-    assert [record["verdict"]["state"] for record in records] == ["published", "published"]
+    assert [record["verdict"]["state"] for record in records] == ["approved", "approved"]
     robbed.refused("rita", "request --reapprove", exit_code=0)
 
 

@@ -32,7 +32,7 @@ def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: Ag
     laptops.link.attachments = {reason.digest: reason}
     org.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
     org.cosign_checkpoint()
-    assert ("its bundle is published" in look(), watch.waiting) == (True, [])
+    assert ("its bundle is ready" in look(), watch.waiting) == (True, [])
     laptops.link.is_down = True
     assert laptops.open("dan").attachments([reason.digest])
 

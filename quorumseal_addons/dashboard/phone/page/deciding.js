@@ -2,12 +2,12 @@
 
 const VERBS = {'release': 'Release', 'revoke': 'Revoke', 'hold': 'Hold', 'break-glass': 'Break-glass release of'}
 const DISCLAIMER = 'Quorumseal does not assess whether the code is safe.'
-/** The icon, heading, and explanation for each status that the coordinator reports. Only "published" may sound final. */
+/** The icon, heading, and explanation for each status that the coordinator reports. Only "approved" may sound final. */
 const STATES = {
   open: ['waiting', 'The request is still open', 'You can close this page.'],
-  approved: ['waiting', 'Approved, waiting for a witness',
+  'needs-witness': ['waiting', 'Approved, waiting for a witness',
     'Before the release can be verified, a witness’s computer must cosign the log. That takes seconds if one is online.'],
-  published: ['claim', 'Bundle published', 'The release is approved, and a witness has cosigned the log. You can close this page.'],
+  approved: ['claim', 'Bundle ready', 'The release is approved, and a witness has cosigned the log. You can close this page.'],
   stopping: ['stop', 'The request has all required approvals', 'Verification will reject this version once users have the updated status file.'],
   stopped: ['stop', 'The release was approved, but is not valid now', 'A colleague can run “quorumseal show” to see why.'],
   ended: ['stop', 'The request ended without being approved', 'You can close this page.'],
@@ -194,13 +194,13 @@ function showOutcome(task, decided) {
   showScreen(decided ? `You approved ${subjectOf(task)}` : `No decision is needed on ${subjectOf(task)}`, verdict(...STATES[state]), ...drawDecisions(task))
   setStatus(`This status is reported by ${COORDINATOR_HOST}. This phone cannot verify it.`)
   if (state == 'open') offer('View the request again', () => showRequest(task))
-  if (state == 'approved') awaitWitness(task, decided)
+  if (state == 'needs-witness') awaitWitness(task, decided)
 }
 
 async function awaitWitness(task, decided) {
   for (let pause = 1000; pause < 300_000; pause *= 1.5) {
     await new Promise(resume => setTimeout(resume, pause))
     const now = await fetchTask(task.digest, task.reader.name).catch(() => task)
-    if (now.reported.state != 'approved') return showOutcome(now, decided)
+    if (now.reported.state != 'needs-witness') return showOutcome(now, decided)
   }
 }
