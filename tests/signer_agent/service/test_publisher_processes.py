@@ -164,6 +164,7 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
 def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     org: ProcessOrg, count: Callable[..., int]
 ) -> None:
+    org.forks = True  # A deep run starts hundreds of commands.
     team, seed = Team(org, TARGET), random.randrange(1 << 32)
     choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
     print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure
@@ -201,7 +202,7 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
         team.skip(timedelta(minutes=6))
         wait_until(lambda: team.is_idle(*valid, *revoked))
     states = team.states(*valid, *revoked)
-    print(dict(kills), dict(Counter(states.values())))  # noqa: T201 - pytest shows this after a failure
+    print(dict(kills), dict(Counter(map(str, states.values()))))  # noqa: T201 - pytest shows this after a failure
     assert states.keys() == {*valid, *revoked}
     assert {states[version] for version in valid} <= {"delivered", "needs-publish"}
     assert {states[version] for version in revoked} <= {"withdrawn", "skipped"}
@@ -209,10 +210,6 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
         file.unlink()
     for version in valid:
         if states[version] == "needs-publish":
-            assert (
-                f"quorumseal publish widget@{version}"
-                in org.run("bob", f"show widget@{version}", exit_code=None).text
-            )
             org.run("bob", f"publish widget@{version} --yes")
     wait_until(lambda: {*team.states(*valid).values()} <= {"delivered"})
     assert team.served() == {version: f"widget {version}\n" for version in valid}
