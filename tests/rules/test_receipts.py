@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests of who may sign receipts and go-aheads, and of the latest deadline for a product with a publisher."""
 
+from typing import Any
+
 import pytest
 
 from quorumseal.frozen import replace
@@ -62,7 +64,10 @@ def test_one_person_cannot_use_up_the_go_aheads_of_another() -> None:
 
 def test_a_release_with_a_publisher_cannot_have_a_deadline_after_30_days() -> None:
     org = publishing_org()
-    late = {"expires": org.now + 90 * DAY, "notes": RequestNotes(deadline=org.now + 31 * DAY).to_json()}
+    late: dict[str, Any] = {
+        "expires": org.now + 90 * DAY,
+        "notes": RequestNotes(deadline=org.now + 31 * DAY).to_json(),
+    }
     assert asks(org, **late) == "delivery.deadline"
     assert asks(org, product="gadget", **late) == OK
     request = org.submit_request(expires=org.now + 90 * DAY)

@@ -153,9 +153,8 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     team = Team(org, f"{TARGET}manual = true\n")
     org.release("1.0")
     org.run("carol", "key rotate --no-passphrase --yes")
-    for name in "alice", "bob":
-        if org.run(name, "policy show --json").json["proposals"]:
-            org.sign_proposal(name)
+    org.run("alice", "policy sign --yes")
+    org.sign_proposal("bob")
     team.allow("1.0")
     assert "Under the current policy" in org.run("bob", "publish widget@1.0 --yes").text
     wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
