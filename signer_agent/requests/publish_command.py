@@ -30,18 +30,22 @@ change, and if the last approval is more than two hours old. A delivery that is
 complete is never repeated. Your role must be able to approve the release.
 
   quorumseal publish widget@1.0"""
+_FORMER_QUORUM: Final = "former-quorum"
 
 
 class Options(AgentOptions, ReleaseArgument, YesOption):
     """The options of ``quorumseal publish``."""
 
     files: tuple[str, ...]
+    accept_warnings: str | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     help_text = "the release's files or their directory, to upload if the coordinator lacks them"
     parser.add_argument("files", nargs="*", metavar="FILE", help=help_text)
+    help_text = f"with --yes, accept the warning {_FORMER_QUORUM}"
+    parser.add_argument("--accept-warnings", choices=[_FORMER_QUORUM], metavar="CODES", help=help_text)
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -69,8 +73,7 @@ def run(options: Options) -> int:
         if other := [file for file in files if not file.matches]:
             reason = f"{shell_quote(other[0].path)} differs from the file that was approved"
             raise UserFacingError("artifact.other", reason, "Nothing was signed. Specify the approved files.")
-        _draw_question(context, ceremony, wanted)
-        confirm(yes=options.yes)
+        _confirm(context, ceremony, wanted, options)
         for file in files:
             upload_artifact(
                 agent.transport, request.digest, file.sha256, file.path, progress_meter("Uploading")
@@ -88,7 +91,10 @@ def _can_proceed(delivery: Delivery) -> bool:
     )
 
 
-def _draw_question(context: CommandContext, ceremony: CeremonyState, deliveries: list[Delivery]) -> None:
+def _confirm(
+    context: CommandContext, ceremony: CeremonyState, deliveries: list[Delivery], options: Options
+) -> None:
+    """Ask for confirmation, with a warning if the approvals may come from people who have since left."""
     screen, request = context.screen, ceremony.request
     approvers = [name for seat in count(ceremony.ceremony, ceremony.policy).seats for name in seat.signers]
     approved = f"approved {request.product} {request.version} on {time_text(ceremony.chain[-1].entry.at)}"
@@ -98,5 +104,12 @@ def _draw_question(context: CommandContext, ceremony: CeremonyState, deliveries:
             Severity.WARNING, "Under the current policy, this request and its approvals are not enough."
         )
         screen.add("A signer, key, or rule has changed since then. Continue only if you know why.")
+        if options.yes and not options.accept_warnings:
+            command = context.repeat_command(f"--accept-warnings {_FORMER_QUORUM}")
+            reason = "Nothing was signed, because --yes does not accept warnings"
+            raise UserFacingError(
+                "review.warnings", reason, "To publish despite the warning:", command=command
+            )
     screen.line("Deliver it to these targets now? A delivery to a registry cannot be undone.")
     screen.facts((delivery.target.name, visible(delivery.target.location or "")) for delivery in deliveries)
+    confirm(yes=options.yes)

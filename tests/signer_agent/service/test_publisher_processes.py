@@ -156,7 +156,10 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     org.run("alice", "policy sign --yes")
     org.sign_proposal("bob")
     team.allow("1.0")
-    assert "Under the current policy" in org.run("bob", "publish widget@1.0 --yes").text
+    stopped = org.run("bob", "publish widget@1.0 --yes", exit_code=3)
+    assert (stopped.code, team.states("1.0")) == ("review.warnings", {"1.0": "needs-publish"})
+    assert "Under the current policy" in stopped.text
+    org.run("bob", stopped.err.splitlines()[-1].strip().removeprefix("quorumseal "))
     wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
 
 

@@ -230,6 +230,7 @@ complete -c quorumseal -n '__quorumseal_after "fetch *"' -l from -rF -d 'air-gap
 complete -c quorumseal -n '__quorumseal_after "fetch *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '__quorumseal_after "fetch *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "publish *"' -F
+complete -c quorumseal -n '__quorumseal_after "publish *"' -l accept-warnings -x -d 'with --yes, accept the warning former-quorum'
 complete -c quorumseal -n '__quorumseal_after "publish *"' -l yes -d 'skip confirmation prompts (does not accept warnings)'
 complete -c quorumseal -n '__quorumseal_after "publish *"' -l home -rF -d 'the agent home directory (default: ~/.quorumseal)'
 complete -c quorumseal -n '__quorumseal_after "publish *"' -l from -rF -d 'air-gapped: read this log export'
