@@ -33,7 +33,8 @@ nav:
       - docs/manuals/policy-change.md
       - docs/manuals/retire-releases.md
       - docs/manuals/evidence.md
-      - docs/manuals/images.md
+      - docs/how-to/images.md
+      - docs/how-to/publish-images.md
   - Integrate with CI:
       - docs/how-to/github-actions.md
       - docs/how-to/gitlab-ci.md
@@ -54,7 +55,7 @@ nav:
       - docs/manuals/release-key.md
       - docs/manuals/shared-key.md
       - docs/manuals/key-services.md
-      - docs/manuals/native-signatures.md
+      - docs/how-to/platform-signing.md
       - docs/manuals/shipping/windows.md
       - docs/manuals/shipping/java.md
       - docs/manuals/shipping/linux.md

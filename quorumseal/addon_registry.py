@@ -71,6 +71,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         coordinator_services=("service",),
         hooks={
             "platform signature verifier": "platform_signing.verification",
+            "image signature verifier": "signatures",
             "policy receipt checker": "policy_updates",
         },
         sidecar_directories=("signatures",),
@@ -96,11 +97,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         coordinator_services=("oidc_admission",),
         hooks={"job requester": "as_job", "job checker": "job_request_checks"},
     ),
-    "images": AddOn(
-        coordinator_services=("service",),
-        image_readers=("lookup_worker",),
-        hooks={"image verifier": "verification"},
-    ),
+    "images": AddOn(image_readers=("lookup_worker",), hooks={"image verifier": "verification"}),
     "timestamps": AddOn(
         coordinator_services=("service",),
         hooks={"timestamp verifier": "verification"},

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from quorumseal.kernel.documents import Subject
     from quorumseal.kernel.signers import Key
     from quorumseal.kernel.statements import Request
+    from quorumseal.kernel.verifier import VerifiedRelease
+    from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
     from quorumseal.record.finding_types import Finding
     from quorumseal.rules.log_state import LogState
     from quorumseal.rules.policy_settings import PolicySettings
@@ -77,6 +79,15 @@ class ImageVerifier(Protocol):
         self, address: str, context: TrustContext, options: VerifyOptions, /
     ) -> VerificationResult:
         """Verify that a container image belongs to an approved release, or raise an error."""
+
+
+class ImageSignatureVerifier(Protocol):
+    """Lets a publisher verify the release key's signatures before it attaches them to an image."""
+
+    def open_image_signatures(
+        self, data: bytes, organisation: str, release: VerifiedRelease, /
+    ) -> list[JsonValue]:
+        """Verify the content of ``images.json`` and return its images, or none if there is no release key."""
 
 
 class TimestampVerifier(Protocol):
@@ -134,6 +145,7 @@ class JobChecker(Protocol):
 
 PLATFORM_SIGNATURE_VERIFIER: Final = Hook[PlatformSignatureVerifier]("platform signature verifier")
 IMAGE_VERIFIER: Final = Hook[ImageVerifier]("image verifier")
+IMAGE_SIGNATURE_VERIFIER: Final = Hook[ImageSignatureVerifier]("image signature verifier")
 TIMESTAMP_VERIFIER: Final = Hook[TimestampVerifier]("timestamp verifier")
 POLICY_RECEIPT_CHECKER: Final = Hook[PolicyReceiptChecker]("policy receipt checker")
 PASSKEY_INVITER: Final = Hook[PasskeyInviter]("passkey inviter")

@@ -37,45 +37,22 @@ When the returned string changes, the files are withdrawn and published again.
 """
 
 
-def publish_sidecars(
-    host: SubscriberHost,
-    add_on: str,
-    make: Callable[[CeremonyState], Mapping[str, bytes]],
-    stop: threading.Event,
-    *,
-    edition: Edition = lambda *_: "",
-) -> None:
-    """Maintain a directory ``PRODUCT@VERSION.ADD_ON`` next to the bundle of each valid release.
-
-    ``make`` returns the contents of the directory, by file name. This function runs until ``stop`` is set.
-    """
-    ReleaseExporter(
-        host,
-        add_on,
-        publish=lambda ceremony_state: host.put_beside(add_on, ceremony_state.release, make(ceremony_state)),
-        withdraw=lambda ceremony_state: host.put_beside(add_on, ceremony_state.release, {}),
-        edition=edition,
-    ).follow(stop)
-
-
 class ReleaseExporter:
-    """Follows the log, and calls ``publish`` or ``withdraw`` when the validity of a release changes.
+    """Maintains a directory ``PRODUCT@VERSION.ADD_ON`` next to the bundle of each valid release.
 
-    A callback that raises an exception is retried with exponential backoff. Both callbacks must be
-    idempotent, because a call can be repeated after a crash.
+    ``make`` returns the contents of the directory, by file name. If it raises an exception, it is retried
+    with exponential backoff. It must be idempotent, because a call can be repeated after a crash.
     """
 
     def __init__(
         self,
         host: SubscriberHost,
         add_on: str,
+        make: Callable[[CeremonyState], Mapping[str, bytes]],
         *,
-        publish: Callable[[CeremonyState], None],
-        withdraw: Callable[[CeremonyState], None],
         edition: Edition = lambda *_: "",
     ) -> None:
-        self._host, self._add_on = host, add_on
-        self._publish, self._withdraw, self._edition = publish, withdraw, edition
+        self._host, self._add_on, self._make, self._edition = host, add_on, make, edition
         self._retries: dict[str, tuple[float, float]] = {}
         """The next retry time and backoff delay of each release, so one failure does not block the rest."""
 
@@ -141,20 +118,19 @@ class ReleaseExporter:
                 for ceremony_state in cases
                 if ceremony_state.release == release
             }
-            earlier = None if record is None else load_ceremony(history, record.request)
         ceremony_state = conditions.get(Validity.GOOD)
         wanted = None
         if ceremony_state:
             edition = self._edition(state, ceremony_state)
             wanted = DeliveryRecord(request=ceremony_state.request.digest, edition=edition)
-        if record is not None and earlier is not None and replace(record, is_done=False) != wanted:
+        if record is not None and replace(record, is_done=False) != wanted:
             store_delivered(self._host.put_value, self._add_on, release, replace(record, is_done=False))
-            self._withdraw(earlier)
+            self._host.put_beside(self._add_on, release, {})
             store_delivered(self._host.put_value, self._add_on, release, record := None)
         if ceremony_state is not None and wanted is not None and not (record and record.is_done):
             # Record the attempt first, so that partly published files are also withdrawn later.
             store_delivered(self._host.put_value, self._add_on, release, wanted)
-            self._publish(ceremony_state)
+            self._host.put_beside(self._add_on, release, self._make(ceremony_state))
             store_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions
 

@@ -223,9 +223,9 @@ def _read_jobs(table: FieldReader) -> list[JsonValue]:
 
 
 def _read_target(name: str, fields: FieldReader) -> Target:
-    fields.require_known("product", "files", "location", "publisher", "manual", "break_glass")
+    fields.require_known("product", "files", "staging", "location", "publisher", "manual", "break_glass")
     given = {setting: fields.value(setting) for setting in fields.names()}
-    target = Target.read(FieldReader({**given, "name": name}, fields.where))
+    target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
     # A setting that is false is omitted, so that each target has only one signed form.
     return replace(target, manual=target.manual or None, break_glass=target.break_glass or None)
 

@@ -105,6 +105,8 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # publisher = "publisher"   # Optional. A machine with the role "publishers".
 # manual = false            # If true, wait for "quorumseal publish".
 # break_glass = false       # If true, also deliver break-glass releases.
+# For a container image, replace files with the repository to which CI pushes,
+# such as staging = "registry.acme.example/staging/widget".
 {targets}
 # The business hours that are used to calculate deadlines. Write the time zone
 # like "Europe/Berlin", and holidays like "2027-01-01".
@@ -176,7 +178,7 @@ def _job_tables(settings: PolicySettings) -> Iterator[str]:
 
 
 def _target_table(target: Target) -> str:
-    settings = (pair for pair in target.to_json().items() if pair[0] != "name")
+    settings = (pair for pair in target.to_json().items() if pair[0] != "name" and pair[1])
     return f"\n[targets.{_key(target.name)}]\n{_lines(settings)}"
 
 

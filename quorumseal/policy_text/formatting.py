@@ -223,6 +223,8 @@ def ci_text(item: TrustedCiJob | CiAccount) -> str:
 def target_text(target: Target) -> str:
     """Describe every field of a target in complete sentences, except for its name."""
     files = f"{all_of(target.files)} of {target.product}"
+    if target.staging:
+        files = f"the image of {target.product} from {target.staging}"
     place = f" to {target.location}" if target.location else ""
     if target.publisher is None:
         return f"No publisher delivers {files}{place}."

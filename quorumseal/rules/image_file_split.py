@@ -32,11 +32,16 @@ class RequestedImage(Frozen):
         return digest_text(self.subjects[0])
 
     @property
-    def pinned(self) -> str:
-        """The image reference with a digest instead of a tag, which stays valid if the tag is moved."""
+    def repository(self) -> str:
+        """The registry host and the repository, without a tag or digest."""
         reference = self.address.partition("@")[0]
         repository, _, tag = reference.rpartition(":")
-        return f"{repository if repository and '/' not in tag else reference}@{self.digest}"
+        return repository if repository and "/" not in tag else reference
+
+    @property
+    def pinned(self) -> str:
+        """The image reference with a digest instead of a tag, which stays valid if the tag is moved."""
+        return f"{self.repository}@{self.digest}"
 
 
 def digest_text(artifact: Subject) -> str:

@@ -21,8 +21,10 @@ def check_target_files(request: Request, settings: PolicySettings | Unreadable, 
     for target in settings.targets_for(request):
         for pattern, files in target.matches(request).items():
             if not files and not _was_approved(request, history):
-                name = pattern.replace("{version}", request.version)
-                raise QuorumsealError("request.target_files", target=target.name, pattern=name)
+                missing = {
+                    "staging" if target.staging else "pattern": pattern.replace("{version}", request.version)
+                }
+                raise QuorumsealError("request.target_files", target=target.name, **missing)
 
 
 def _was_approved(request: Request, history: LogHistory) -> bool:

@@ -25,7 +25,7 @@ from http import HTTPStatus
 from http.client import HTTPConnection, HTTPResponse
 from math import inf
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 from urllib.parse import unquote, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
@@ -40,6 +40,9 @@ _CHUNK_BYTES: Final = 1 << 20
 _MAX_HEAD_BYTES: Final = 1 << 14
 _MAX_LOOKUP_SECONDS_BEHIND_PROXY: Final = 2.0
 _FETCH_HEADERS: Final = {"User-Agent": "quorumseal", "Accept-Encoding": "identity"}
+
+
+RequestBody: TypeAlias = bytes | memoryview | None
 
 
 class HttpRequestError(Exception):
@@ -116,7 +119,7 @@ class HttpClient(Frozen):
         method: str,
         url: HttpUrl,
         headers: Mapping[str, str],
-        body: bytes | None = None,
+        body: RequestBody = None,
         *,
         max_bytes: int = 0,
     ) -> HttpResponse:
@@ -137,7 +140,7 @@ class HttpClient(Frozen):
 
     @contextmanager
     def open(
-        self, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None = None
+        self, method: str, url: HttpUrl, headers: Mapping[str, str], body: RequestBody = None
     ) -> Iterator[tuple[HttpResponse, Iterator[bytes]]]:
         """Send a request, and yield the response headers together with an iterator over the body's chunks."""
         end, connection = time.monotonic() + self.seconds, HTTPConnection(url.host, url.port)
@@ -304,7 +307,7 @@ def fetch_chunks(url: str, limits: FetchLimits) -> Iterator[ResponseChunk]:
 
 
 def _send_request(
-    connection: HTTPConnection, method: str, url: HttpUrl, headers: Mapping[str, str], body: bytes | None
+    connection: HTTPConnection, method: str, url: HttpUrl, headers: Mapping[str, str], body: RequestBody
 ) -> HTTPResponse:
     connection.putrequest(method, url.target, skip_host=True, skip_accept_encoding=True)
     length = {} if body is None else {"Content-Length": str(len(body))}

@@ -15,13 +15,12 @@ from quorumseal.consumer.verified_screen import revocations_line
 from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
-from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
-from quorumseal.rules.image_file_split import images_in
-from quorumseal.rules.policy_settings import is_demo
+from quorumseal.rules.policy_settings import is_demo, published_images
 from quorumseal.rules.release_validity import verify_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
@@ -64,7 +63,7 @@ def run(options: Options) -> int:
     context = add_adjacent_status(context, directory_of(options.bundle))
     ceremony, approvals = _open(options.bundle, context, allow_demo=options.allow_demo, at=at)
     _write(directory, approvals)
-    commands = {approval.signer: _commands(approval, directory, ceremony.request) for approval in approvals}
+    commands = {approval.signer: _commands(approval, directory, ceremony) for approval in approvals}
     if options.json:
         rows = [
             {"signer": approval.signer, "key": approval.key.id, **commands[approval.signer]}
@@ -120,14 +119,14 @@ def _write(directory: str, approvals: list[SignedApproval]) -> None:
             replace_file(str(Path(directory, name)), data)
 
 
-def _commands(approval: SignedApproval, directory: str, request: Request) -> dict[str, str]:
+def _commands(approval: SignedApproval, directory: str, ceremony: Ceremony) -> dict[str, str]:
     """Return the shell commands that verify an exported approval, by tool name."""
     name, base = approval.signer, shell_quote(str(Path(directory, approval.signer)))
     if not approval.key.is_plain:
         signer = f"-f {base}.signers -I {name} -n {STATEMENT_NAMESPACE}"
         return {"ssh-keygen": f"ssh-keygen -Y verify {signer} -s {base}.sig <{base}.signed"}
-    key, images = f"--key {base}.pub --insecure-ignore-tlog", images_in(request.artifacts)
-    if images:
+    key, request = f"--key {base}.pub --insecure-ignore-tlog", ceremony.request
+    if images := published_images(request, ceremony.policy):
         cosign = f"cosign verify {key} -- {shell_quote(images[0].pinned)}"
     else:  # Without the environment variable, cosign rejects files that are larger than 128 MB.
         file = shell_quote(request.artifacts[0].name)

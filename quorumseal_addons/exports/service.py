@@ -4,7 +4,7 @@
 import threading
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.release_exporters import publish_sidecars
+from quorumseal.addon_api.release_exporters import ReleaseExporter
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.system.settings import reading_settings
 
@@ -14,7 +14,7 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "exports") as fields:
         is_enabled = "approvals" in fields and fields.flag("approvals")
     if is_enabled:
-        publish_sidecars(host, "approvals", _make_files, stop)
+        ReleaseExporter(host, "approvals", _make_files).follow(stop)
 
 
 def _make_files(ceremony: CeremonyState) -> dict[str, bytes]:

@@ -41,6 +41,7 @@ from quorumseal.system.http_client import (
     HttpRequestError,
     HttpResponse,
     HttpUrl,
+    RequestBody,
     parse_http_url,
     share_deadline,
 )
@@ -184,10 +185,13 @@ class Repository:
         if f"sha256:{hashed.hexdigest()}" != digest or written != size:
             raise ImageError("image.other_bytes", f"{self} sent content that does not match {digest}")
 
-    def push_blob(self, data: bytes) -> str:
+    def has_blob(self, digest: str) -> bool:
+        return self._call("HEAD", f"blobs/{digest}").status == _OK
+
+    def push_blob(self, data: bytes | memoryview) -> str:
         """Upload a blob unless the repository already has it, and return its digest."""
-        digest = digest_of(data)
-        if self._call("HEAD", f"blobs/{digest}").status == _OK:
+        digest = f"sha256:{hashlib.sha256(data).hexdigest()}"
+        if self.has_blob(digest):
             return digest
         upload = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
         location = self._join(f"{self._base}blobs/uploads/", upload.headers.get("location", ""))
@@ -241,7 +245,7 @@ class Repository:
         method: str,
         location: str,
         headers: Mapping[str, str] | None = None,
-        body: bytes | None = None,
+        body: RequestBody = None,
         *,
         max_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
@@ -266,7 +270,7 @@ class Repository:
         method: str,
         url: str,
         headers: Mapping[str, str],
-        body: bytes | None,
+        body: RequestBody,
         max_bytes: int,
         write: Callable[[bytes], object] | None,
     ) -> HttpResponse:
@@ -289,7 +293,7 @@ class Repository:
         method: str,
         url: HttpUrl,
         headers: Mapping[str, str],
-        body: bytes | None,
+        body: RequestBody,
         max_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpResponse:

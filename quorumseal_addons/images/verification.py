@@ -13,10 +13,11 @@ from quorumseal.consumer.verification import VerificationResult, VerifyOptions, 
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
-from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
-from quorumseal.rules.image_file_split import RequestedImage, digest_text, images_in
+from quorumseal.rules.image_file_split import RequestedImage, digest_text
+from quorumseal.rules.policy_settings import published_images
 from quorumseal.system.files import read_bytes
 from quorumseal_addons.images.reference import ImageReference, find_reference, read_reference
 from quorumseal_addons.images.referrers import fetch_attachments
@@ -78,7 +79,9 @@ def _verify_with_bundle(
     ):
         release = verify(data, context.trust, inputs, status=context.status, at=at)
         request = release.commit.ceremony.request
-        image, artifact = _match(request, read_reference(address), digest, renamed=options.renamed)
+        image, artifact = _match(
+            release.commit.ceremony, read_reference(address), digest, renamed=options.renamed
+        )
         digests = {subject.digest.sha256 for subject in image.subjects}
         check_not_revoked(request, digests, context.trust, context.status, at)
         if options.bundle is not None and not options.renamed:
@@ -95,7 +98,7 @@ def _verify_with_bundle(
 
 
 def _match(
-    request: Request, requested: ImageReference, digest: str, *, renamed: bool
+    ceremony: Ceremony, requested: ImageReference, digest: str, *, renamed: bool
 ) -> tuple[RequestedImage, Subject]:
     """Return the approved image and the subject that have ``digest``.
 
@@ -103,8 +106,9 @@ def _match(
     prevents an attacker from serving one approved image under the name of another, or an old image under a
     newer version's tag.
     """
+    request, published = ceremony.request, published_images(ceremony.request, ceremony.policy)
     release = f"{request.product} {request.version}"
-    images = [(image, found) for image in images_in(request.artifacts) if (found := find_reference(image))]
+    images = [(image, found) for image in published if (found := find_reference(image))]
     same_name = [image for image in images if _last_part(image[1]) == _last_part(requested)]
     best = max((_similarity(requested, approved) for _, approved in same_name), default=None)
     best_matches = [candidate for candidate in same_name if _similarity(requested, candidate[1]) == best]

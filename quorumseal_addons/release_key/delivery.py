@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.release_exporters import publish_sidecars
+from quorumseal.addon_api.release_exporters import ReleaseExporter
 from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
 from quorumseal.rules.ceremony_state import CeremonyState
@@ -45,7 +45,7 @@ After this period, the release is only logged and skipped, because a new key enc
 def deliver(host: SubscriberHost, stop: threading.Event, key_manager: ThresholdKeyManager) -> None:
     """Keep the published signatures in sync with the valid releases until ``stop`` is set."""
     make = partial(make_files, host, key_manager=key_manager)
-    publish_sidecars(host, DIRECTORY, make, stop, edition=edition_of)
+    ReleaseExporter(host, DIRECTORY, make, edition=edition_of).follow(stop)
 
 
 def edition_of(state: LogState, ceremony: CeremonyState) -> str:
@@ -76,7 +76,7 @@ def make_files(
             raise
         logging.getLogger(DIRECTORY).warning("%s, so the release will not be signed", error.reason)
         return {}
-    messages = messages_of(organisation, ceremony.request, key)
+    messages = messages_of(organisation, ceremony.request, ceremony.policy, key)
     holders = require_readable(state.settings).holders
     if key_manager and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
@@ -84,7 +84,7 @@ def make_files(
     else:
         signatures = _sign(host, ceremony, messages)
     try:
-        return files_of(organisation, ceremony.request, key, signatures)
+        return files_of(organisation, ceremony.request, ceremony.policy, key, signatures)
     except BadSignatureError:
         raise invalid_response_error() from None
 

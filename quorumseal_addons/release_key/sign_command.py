@@ -16,7 +16,6 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file,
 from quorumseal.keys.key_loader import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.severity import Severity
-from quorumseal.rules.image_file_split import images_in
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.signing import sign_platform_files
@@ -147,7 +146,7 @@ def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
         reason = "With --script, standard input and standard output must be tar archives, not a terminal"
         next_step = 'For an example, run "quorumseal release-key sign --help".'
         raise UserFacingError("usage.arguments", reason, next_step)
-    request, shipped = sign_platform_files(
+    request, shipped, images = sign_platform_files(
         sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC)
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
@@ -160,7 +159,7 @@ def _sign_with_script(script: Path, directory: Path, key: PrivateKey) -> None:
         )
         for subject in shipped
     )
-    screen.facts(("image", image.pinned) for image in images_in(request.artifacts))
+    screen.facts(("image", image) for image in images)
 
 
 def _read_message() -> SignRequest | PolicyUpdate | None:

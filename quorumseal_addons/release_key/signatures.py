@@ -3,7 +3,8 @@
 
 Signing has three steps: ``messages_of`` lists the messages, a signing host or a threshold key signs them, and
 ``files_of`` assembles the files from the signatures. The messages depend only on the organization, the
-request, and the public key, so each party computes them itself instead of trusting another party's list.
+request, the policy that the request names, and the public key, so each party computes them itself instead of
+trusting another party's list.
 
 This module also builds the attestations and image signatures that cosign, podman, and slsa-verifier verify.
 """
@@ -13,17 +14,22 @@ from typing import Final
 from urllib.parse import quote
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.kernel.documents import IN_TOTO, Subject
+from quorumseal.kernel.documents import IN_TOTO, MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import VerifiedRelease
 from quorumseal.proofs.signatures.dsse import Envelope, Signature, sign_payload
-from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.signatures.sigstore_export import sigstore_bundle
-from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.rules.file_names import check_names
-from quorumseal.rules.image_file_split import digest_text, files_in, images_in
+from quorumseal.rules.image_file_split import digest_text, files_in
+from quorumseal.rules.policy_settings import published_images
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
+from quorumseal_addons.release_key.signing_conditions import find_release_key
 
 _PLACEHOLDER_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
@@ -38,16 +44,16 @@ class _DelegatingKey(Frozen, kw_only=False, eq=False):
         return self.callback(message)
 
 
-def messages_of(organisation: str, request: Request, key: PublicKey) -> tuple[bytes, ...]:
+def messages_of(organisation: str, request: Request, policy: Policy, key: PublicKey) -> tuple[bytes, ...]:
     """Return the distinct messages that a key signs for a release, in a deterministic order."""
     messages: dict[bytes, bytes] = {}
     recorder = _DelegatingKey(key, lambda message: messages.setdefault(message, _PLACEHOLDER_SIGNATURE))
-    dict(_write(organisation, request, recorder))
+    dict(_write(organisation, request, policy, recorder))
     return tuple(messages)
 
 
 def files_of(
-    organisation: str, request: Request, key: PublicKey, signatures: Mapping[bytes, bytes]
+    organisation: str, request: Request, policy: Policy, key: PublicKey, signatures: Mapping[bytes, bytes]
 ) -> dict[str, bytes]:
     """Return the files to publish for a release, by name, given a mapping from messages to signatures.
 
@@ -59,7 +65,7 @@ def files_of(
         key.verify(signatures.get(message, b""), message)
         return signatures[message]
 
-    return dict(_write(organisation, request, _DelegatingKey(key, look_up)))
+    return dict(_write(organisation, request, policy, _DelegatingKey(key, look_up)))
 
 
 def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
@@ -69,7 +75,9 @@ def public_files(organisation: str, key: PrivateKey) -> Iterator[tuple[str, byte
     yield "release-key.asc", openpgp_certificate(key, f"{organisation} releases")
 
 
-def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tuple[str, bytes]]:
+def _write(
+    organisation: str, request: Request, policy: Policy, key: PrivateKey
+) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of each published file, signing with ``key``.
 
     The key never signs the content of an artifact directly. If the key signed artifacts, an attacker could
@@ -78,7 +86,7 @@ def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tup
     """
     yield from public_files(organisation, key)
     yield "vsa.intoto.jsonl", verification_summary(organisation, request, key)
-    if images := sign_images(organisation, request, key):
+    if images := sign_images(organisation, request, policy, key):
         yield "images.json", canonical_json({"images": images})
     if files := files_in(request.artifacts):
         # A file name must not be able to inject a line into SHA256SUMS, or be read as a command-line option.
@@ -103,7 +111,7 @@ def attest_files(organisation: str, request: Request, files: Sequence[Subject], 
     return _attest(RELEASED_FILES, organisation, request, files, key)
 
 
-def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[JsonValue]:
+def sign_images(organisation: str, request: Request, policy: Policy, key: PrivateKey) -> list[JsonValue]:
     """Return the attestation and the signatures to attach to each of the release's images in its registry."""
     return [
         {
@@ -114,8 +122,34 @@ def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[Js
                 _simple_signature(image.address, digest_text(subject), key) for subject in image.subjects
             ],
         }
-        for image in images_in(request.artifacts)
+        for image in published_images(request, policy)
     ]
+
+
+def open_image_signatures(data: bytes, organisation: str, release: VerifiedRelease) -> list[JsonValue]:
+    """Verify the untrusted content of ``images.json``, and return what ``sign_images`` returned.
+
+    Only the raw signatures are taken from ``data``, and everything else is rebuilt from the release. A
+    malicious coordinator therefore cannot have a publisher attach the signatures of a revoked release or of a
+    replaced key, or any content of its own.
+
+    Raises:
+        QuorumsealError: A signature is missing, or the product's release key did not make it.
+    """
+    ceremony, found = release.commit.ceremony, list[bytes]()
+    key = find_release_key(release.newest_policy, ceremony.request.product)
+    if key is None:
+        return []
+    for image in FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)).objects("images"):
+        envelope = FieldReader(read_json(image.text("bundle").encode())).object("dsseEnvelope")
+        found += [decode_base64(signature.text("sig")) for signature in envelope.objects("signatures")]
+        found += [decode_base64(signature.text("signature")) for signature in image.objects("signatures")]
+
+    def next_signature(message: bytes) -> bytes:
+        key.verify(signature := found.pop(0) if found else b"", message)
+        return signature
+
+    return sign_images(organisation, ceremony.request, ceremony.policy, _DelegatingKey(key, next_signature))
 
 
 def verification_summary(organisation: str, request: Request, key: PrivateKey) -> bytes:

@@ -19,11 +19,11 @@ from typing import Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy, open_chain
-from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
@@ -78,13 +78,16 @@ def handle_sign_request(
     """Verify the coordinator's signing request and sign the release, first adopting the request's policy."""
     signed = read_file(sign_request.status, StatusFile).signed
     adopt_policy(signed, directory)
-    request = open_sign_request(sign_request, directory, key.public, at=at)
+    ceremony = open_sign_request(sign_request, directory, key.public, at=at)
     root = read_payload(signed.roots[-1].payload, Root)
-    return SignResponse(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
+    messages = messages_of(root.organisation, ceremony.request, ceremony.policy, key.public)
+    return SignResponse(signatures=tuple(map(key.sign, messages)))
 
 
-def open_sign_request(sign_request: SignRequest, directory: Path, key: PublicKey, *, at: datetime) -> Request:
-    """Verify a signing request, and return the release request if ``key`` may sign that release.
+def open_sign_request(
+    sign_request: SignRequest, directory: Path, key: PublicKey, *, at: datetime
+) -> Ceremony:
+    """Verify a signing request, and return the approved ceremony if ``key`` may sign that release.
 
     The bundle must verify, and a recent status file must list the release. The status file must name exactly
     the policy that this host has adopted.
@@ -97,7 +100,7 @@ def open_sign_request(sign_request: SignRequest, directory: Path, key: PublicKey
     commit = verify_whole_release(sign_request.bundle, strict, status=status, at=at)
     require(commit.entry.digest in status.commits, "release.unlisted")
     check_may_sign(key, commit.ceremony, status.policy)
-    return commit.ceremony.request
+    return commit.ceremony
 
 
 def _open_status(status_file: bytes, directory: Path) -> tuple[TrustFile, VerifiedStatus]:

@@ -12,7 +12,7 @@ from typing import Final, Self
 from cryptography.x509 import Certificate
 
 from quorumseal.addon_api.log_subscribers import SubscriberHost
-from quorumseal.addon_api.release_exporters import publish_sidecars
+from quorumseal.addon_api.release_exporters import ReleaseExporter
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.fields import FieldReader
@@ -71,7 +71,7 @@ class TimestampAuthority(Frozen):
 
 def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
     """Keep the published timestamps in sync with the valid releases until ``stop`` is set."""
-    publish_sidecars(host, ADD_ON, lambda ceremony: make_files(host, authority, ceremony), stop)
+    ReleaseExporter(host, ADD_ON, lambda ceremony: make_files(host, authority, ceremony)).follow(stop)
 
 
 def make_files(

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Run third-party verification tools on a release and three forgeries, and print a table of the results.
 
-A real coordinator publishes to a directory and to a registry on loopback. Finally, the release is revoked and
-each tool runs again.
+A real coordinator publishes to a directory, and the publisher's target command to a registry on loopback.
+Finally, the release is revoked and each tool runs again.
 """
 
 import os
@@ -47,6 +47,12 @@ cd ~/.config/containers/registries.d
 echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yaml
 """
 """The consumer's one-time setup, which exports a verification policy for each tool."""
+_TARGET: Final = """
+[targets.image]
+product = "widget"
+staging = "{repository}"
+location = "oci:{repository}"
+"""
 
 
 class Offer(Frozen, kw_only=False):
@@ -129,7 +135,7 @@ def _evaluate(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
         acme.run("bob", "approve widget@1.0 --yes")
         published = acme.computer(OPERATOR) / "web"
         wait_until("the directories are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
-        wait_until("the image has nothing attached", lambda: not _count_attached(right))
+        _run_target(right, "1.0", "--withdraw")
         after = Offer(shutil.copytree(published, directory / "revoked"), right.image, right.digest)
         shutil.copy(right.directory / "widget.tar.gz", after.directory)
         shutil.copy(after.directory / "status.json", right.directory)
@@ -146,13 +152,14 @@ def _create_organization(stack: ExitStack, directory: Path, host: str) -> Proces
     team.copy_to("keeper", team.computer("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
     _, settings, policy, *_ = (part.splitlines() for part in shown.split("\n\n"))
-    tables = ["", *settings[-2:], "[images]", f'registries = ["{host}"]', "[exports]", "approvals = true"]
+    tables = ["", *settings[-2:], "[exports]", "approvals = true"]
     team.stop()
     with (team.computer(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
         file.write("\n".join(tables))
     team.serve()
     present = team.run("alice", "policy show --toml").out
-    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
+    target = _TARGET.format(repository=f"{host}/acme/widget")
+    (team.computer("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:], target]))
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
     return team
@@ -160,14 +167,11 @@ def _create_organization(stack: ExitStack, directory: Path, host: str) -> Proces
 
 def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Path) -> list[Offer]:
     """Return the real release and three forgeries: a missing approval, another file, and other keys."""
-    right, _ = _release(acme, "1.0", _push(host, "1.0", directory / _RELEASED))
-    short, request = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
-    for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
-        platforms = inspect_image(short.repository, short.digest).platforms
-        for digest in (short.digest, *(platform.digest for platform in platforms)):
-            referrers.remove_signatures(short.repository, digest, mark)
-        for kind in (BUNDLE, BUNDLE_TYPE):
-            referrers.remove_attachments(short.repository, short.digest, kind, mark)
+    # Both organizations set the tag 1.0, so the real release comes second.
+    forged = _release(mallory, "1.0", _push(host, "mallory", directory / "another key"))
+    right = _release(acme, "1.0", _push(host, "1.0", directory / _RELEASED))
+    short = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
+    _run_target(short, "1.1", "--withdraw")
     approvals = short.directory / "widget@1.1.approvals"
     (approvals / "carol.sigstore.json").unlink()
     for path in approvals.glob("*.sigstore.json"):
@@ -182,12 +186,7 @@ def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Pa
                 referrers.push_attachment(offer.repository, offer.digest, kind, data)
     shutil.rmtree(short.directory / "widget@1.0.approvals")
     approvals.rename(short.directory / "widget@1.0.approvals")
-    return [
-        right,
-        short,
-        other,
-        _release(mallory, "1.0", _push(host, "mallory", directory / "another key"))[0],
-    ]
+    return [right, short, other, forged]
 
 
 def _push(host: str, tag: str, directory: Path) -> Offer:
@@ -207,24 +206,38 @@ def _push(host: str, tag: str, directory: Path) -> Offer:
     return offer
 
 
-def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
-    """Release and download ``offer``. Return it together with the digest of its request."""
+def _release(team: ProcessOrg, version: str, offer: Offer) -> Offer:
+    """Release, download, and deliver ``offer``, and return it."""
     file, accept_warnings = (
         f"'{offer.directory}/widget.tar.gz'",
         "--accept-warnings autostart,unreadable,baseline-missing --reason Measured.",
     )
-    line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes --json"
-    request = team.run("alice", line).json["request"]
+    line = f"request widget@{version} {file} --image {offer.image} {accept_warnings} --yes"
+    team.run("alice", line)
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} {accept_warnings} --yes")
     fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
     shutil.copy(team.computer("consumer") / "trust.json", offer.directory)
-    return offer, request
+    _run_target(offer, version)
+    return offer
 
 
-def _count_attached(offer: Offer) -> int:
-    return sum(len(offer.repository.referrers(offer.digest, kind) or ()) for kind in (BUNDLE, BUNDLE_TYPE))
+def _run_target(offer: Offer, version: str, option: str = "") -> None:
+    """Run ``quorumseal-target image`` with the variables that a publisher would set."""
+    platforms = inspect_image(offer.repository, offer.digest).platforms
+    variables = {
+        "PRODUCT": "widget",
+        "VERSION": version,
+        "BUNDLE": f"widget@{version}.quorumseal.json",
+        "STATUS": "status.json",
+        "TRUST": "trust.json",
+        "IMAGES": " ".join([offer.digest, *(platform.digest for platform in platforms)]),
+    }
+    environment = {f"QUORUMSEAL_{name}": value for name, value in variables.items()}
+    done = _run(f"quorumseal-target image {option} {offer.repository}", offer.directory, environment)
+    if done.returncode:
+        raise RuntimeError(done.stdout)
 
 
 def _accepts(command: str, offer: Offer, own: Path, *, expected: bool | None) -> bool:

@@ -30,7 +30,7 @@ class ResolvedImage(Frozen):
     @property
     def repository(self) -> str:
         """The image's repository, written as an entry of the ``fetch`` setting."""
-        return IMAGE_SCHEME + self.requested.pinned.partition("@")[0]
+        return IMAGE_SCHEME + self.requested.repository
 
     @property
     def matches(self) -> bool:

@@ -10,12 +10,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from quorumseal.errors import QuorumsealError, require
+from quorumseal.artifacts.sidecars import write_sidecars
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.severity import Severity
 from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.delivery import MAX_COMMAND_TIME, REASONS, Delivery, find_obstacle, is_latest
+from quorumseal.rules.image_file_split import digest_text, files_in
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.receipts import published_targets
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
@@ -56,7 +58,13 @@ class DeliveryAttempt:
         self._request = self._ceremony.request
         self._work = agent.home.directory / "publish" / self._target.name / "work"
         self._output = self._work.with_name("output.log")
-        self._variables = {"PRODUCT": self._request.product, "VERSION": self._request.version}
+        self._variables = {
+            "PRODUCT": self._request.product,
+            "VERSION": self._request.version,
+            "TRUST": str(agent.home.trust_file.absolute()),
+            "FILES": str(self._work / "files"),
+            "IMAGES": " ".join(digest_text(subject) for subject in self._request.artifacts if subject.uri),
+        }
 
     def deliver(self) -> None:
         """Download the release, and run the target's command if the release may still be delivered."""
@@ -66,7 +74,7 @@ class DeliveryAttempt:
                 matched = (
                     artifact for group in self._target.matches(self._request).values() for artifact in group
                 )
-                arguments = [self._fetch_argument(artifact) for artifact in dict.fromkeys(matched)]
+                arguments = [self._fetch_argument(artifact) for artifact in dict.fromkeys(files_in(matched))]
                 is_newest = is_latest(
                     self._request, self._target, self._agent.state, self._agent.history, at=now()
                 )
@@ -115,7 +123,6 @@ class DeliveryAttempt:
 
         The format forbids names that leave a directory, and an absolute path cannot be taken for an option.
         """
-        require(artifact.uri is None, "delivery.image", name=artifact.name)
         path = self._work / "files" / artifact.name
         path.parent.mkdir(parents=True, exist_ok=True)
         download_artifact(self._agent.transport, artifact.digest.sha256, str(path))
@@ -126,6 +133,8 @@ class DeliveryAttempt:
         documents = {"STATUS": (STATUS_NAME, published.status)}
         if with_bundle:
             documents["BUNDLE"] = bundle_name(self._ceremony), published.bundle
+            # These files, such as the release key's signatures, are unverified. A command must check them.
+            write_sidecars(str(self._work), self._ceremony.release, published.beside)
         for variable, (name, content) in documents.items():
             (self._work / name).write_bytes(content)
             self._variables[variable] = str(self._work / name)
@@ -144,7 +153,12 @@ class DeliveryAttempt:
 
     def _run(self, command: Sequence[str]) -> tuple[int | None, str]:
         """Run a command, and return its exit code and, unless it succeeded, a description of the failure."""
-        names = "PRODUCT", "VERSION", "BUNDLE", "STATUS", "LATEST"
+        names = (
+            *self._variables,
+            "BUNDLE",
+            "STATUS",
+            "LATEST",
+        )  # These three are removed if they have no value.
         variables = {f"QUORUMSEAL_{name}": self._variables.get(name, "") for name in names}
         append_output(self._output, f"\n=== {now().isoformat()} {self._ceremony.release}\n".encode())
         # Tools read settings and modules from their working directory, so it must not contain the release.

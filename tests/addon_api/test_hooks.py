@@ -32,7 +32,6 @@ import quorumseal_addons.exports.approvals_command
 import quorumseal_addons.exports.policy_command
 import quorumseal_addons.exports.service
 import quorumseal_addons.images.lookup_worker
-import quorumseal_addons.images.service
 import quorumseal_addons.images.verification
 import quorumseal_addons.inspect.compare_command
 import quorumseal_addons.inspect.diff.worker
@@ -43,6 +42,7 @@ import quorumseal_addons.release_key.platform_signing.verification
 import quorumseal_addons.release_key.policy_updates
 import quorumseal_addons.release_key.service
 import quorumseal_addons.release_key.sign_command
+import quorumseal_addons.release_key.signatures
 import quorumseal_addons.release_key.threshold.holder_service
 import quorumseal_addons.release_key.threshold.reshare_command
 import quorumseal_addons.timestamps.service
@@ -113,6 +113,7 @@ def test_every_hook_loads_a_module_that_implements_its_protocol() -> None:
         implemented(hooks.JOB_REQUESTER, quorumseal_addons.ci.as_job),
         implemented(hooks.JOB_CHECKER, quorumseal_addons.ci.job_request_checks),
         implemented(hooks.IMAGE_VERIFIER, quorumseal_addons.images.verification),
+        implemented(hooks.IMAGE_SIGNATURE_VERIFIER, quorumseal_addons.release_key.signatures),
         implemented(hooks.TIMESTAMP_VERIFIER, quorumseal_addons.timestamps.verification),
     }
 
@@ -127,7 +128,6 @@ def test_every_service_accepts_the_host_that_runs_it() -> None:
         quorumseal_addons.notifications.service,
         quorumseal_addons.dashboard.service,
         quorumseal_addons.ci.oidc_admission,
-        quorumseal_addons.images.service,
         quorumseal_addons.timestamps.service,
         quorumseal_addons.exports.service,
     ]

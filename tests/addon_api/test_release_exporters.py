@@ -11,12 +11,14 @@ import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.export_progress import DeliveryRecord, store_delivered
 from quorumseal.addon_api.release_exporters import ReleaseExporter
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.wire.transport import PendingDelivery
 from tests.harness.database_org import eventually
@@ -35,19 +37,19 @@ class Site:
 
     def work(self) -> None:
         """Run a new exporter, which has only the state in the database, as it would after a restart."""
-        ReleaseExporter(
-            self.host,
-            "signatures",
-            publish=self._publish,
-            withdraw=lambda ceremony_state: self.host.put_beside("signatures", ceremony_state.release, {}),
-            edition=lambda *_: self.key,
-        ).work(threading.Event())
+        ReleaseExporter(self.host, "signatures", self._make, edition=lambda *_: self.key).work(
+            threading.Event()
+        )
 
-    def _publish(self, ceremony_state: CeremonyState) -> None:
-        self.host.put_beside("signatures", ceremony_state.release, {"linux/SUMS.sig": self.key.encode()})
+    def _make(self, ceremony_state: CeremonyState) -> dict[str, bytes]:
+        files = {"linux/SUMS.sig": self.key.encode()}
         if ceremony_state.release in self.failing:
+            self.host.put_beside(
+                "signatures", ceremony_state.release, files
+            )  # This simulates a partial write.
             raise UserFacingError("key.token", "The token is unplugged", "Plug it in.")
         self.signed.append(ceremony_state.release)
+        return files
 
     def release(self, version: str) -> Request:
         asked = self.served.approve(self.served.submit_request(version))
@@ -125,6 +127,16 @@ def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
     with closing(site.publisher):
         site.publisher.start()
         eventually(lambda: site.directories() == {"widget@1.0.signatures"})
+
+
+@pytest.mark.slow
+def test_files_of_an_earlier_release_of_a_version_are_not_served_with_the_next(site: Site) -> None:
+    request = site.release("1.0")
+    site.work()
+    for made_for, count in ((digest_of(b"the revoked request"), 0), (request.digest, 1)):
+        record = DeliveryRecord(request=made_for, edition="")
+        store_delivered(site.host.put_value, "signatures", "widget@1.0", record)
+        assert len(site.host.published(request.digest).beside) == count
 
 
 def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:

@@ -292,7 +292,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for lack of actionlint")
-@pytest.mark.parametrize("example", ["github-release.yml", "github-signed-release.yml"])
+@pytest.mark.parametrize("example", ["github-release.yml"])
 def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
     tmp_path: Path, example: str
 ) -> None:

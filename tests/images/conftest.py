@@ -9,7 +9,6 @@ import pytest
 from quorumseal_addons.images.lookup_worker import describe_all
 from tests.harness.agents import open_agent_factory
 from tests.harness.cli_org import CliOrg
-from tests.harness.grpc_org import GrpcOrg
 from tests.images.fake_registry import FakeRegistry, small_registry
 from tests.images.harness import ImageHarness
 
@@ -31,8 +30,6 @@ def people(
 
 
 @pytest.fixture
-def site(tmp_path: Path, registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch) -> Iterator[ImageHarness]:
+def site(tmp_path: Path, registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch) -> ImageHarness:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("quorumseal.addon_api.release_exporters.WAIT_SECONDS", 60)  # one round does all
-    with GrpcOrg(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
-        yield ImageHarness(served, registry, tmp_path)
+    return ImageHarness(registry, tmp_path)

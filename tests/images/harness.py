@@ -1,60 +1,71 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An in-process coordinator that publishes images, and a consumer who verifies the images."""
+"""An in-memory organization that releases images, and the files that its publisher and consumers get."""
 
-import threading
 from pathlib import Path
+from typing import Any
 
-from coordinator.publication.bundle_writer import BundleWriter
-from coordinator.server.addon_host import CoordinatorHost
 from quorumseal.addon_api.image_lookup import ImageQuery
 from quorumseal.frozen import replace
-from quorumseal.kernel.documents import Subject, write_file
+from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.trust_file import TrustFile
+from quorumseal.rules.image_file_split import images_in
+from quorumseal.rules.policy_settings import Target
 from quorumseal_addons.images.lookup_worker import describe_all
-from quorumseal_addons.images.publication import RegistryExporter
-from tests.harness.documents import DAY, sign, with_digest
-from tests.harness.grpc_org import GrpcOrg
+from quorumseal_addons.images.referrers import push_attachment
+from quorumseal_addons.images.verification import BUNDLE_TYPE
+from signer_agent.home.home import trust_text
+from tests.harness.documents import MINUTE
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
 from tests.images.fake_registry import FakeRegistry
 from tests.images.small_image import small_image
 
+STAGING = "staging/candidates"
+
 
 class ImageHarness:
-    """Releases images to a fake registry. The harness's directory contains the consumer's trust file."""
+    """Releases images in a fake registry. The policy has a target from ``STAGING`` to ``widget``."""
 
-    def __init__(self, served: GrpcOrg, registry: FakeRegistry, directory: Path) -> None:
-        self.served, self.registry, self.directory = served, registry, directory
-        self.publisher = BundleWriter(served.writer, [])
-        self.host = CoordinatorHost(served.writer, self.publisher, Path("coordinator.toml"))
-        self.prefix = registry.host
-        trust = TrustFile(
-            organisation="acme",
-            root=served.state.policy.root,
-            status_required=False,
-            max_signed_age=DAY,
-            max_witnessed_age=DAY,
+    def __init__(self, registry: FakeRegistry, directory: Path) -> None:
+        self.registry, self.directory = registry, directory
+        self.target = Target(
+            name="widget-image",
+            product="widget",
+            files=(),
+            staging=f"{registry.host}/{STAGING}",
+            location=f"oci:{registry.host}/widget",
         )
-        (directory / "trust.json").write_bytes(write_file(trust))
+        notes = replace(SETTINGS, targets=(self.target,)).to_json()
+        self.org = InMemoryOrg(at=now() - 60 * MINUTE, notes=notes)
+        self.releases: dict[str, Request] = {}
+        (directory / "trust.json").write_text(trust_text(self.org.trust))
 
     def push(self, tag: str, content: str = "", name: str = "widget") -> tuple[Subject, ...]:
+        """Push an image, and return the artifacts with which a request lists it."""
         small_image(content or tag).push(self.registry.repository(name), tag)
         return next(describe_all([ImageQuery(address=f"{self.registry.host}/{name}:{tag}")])).artifacts
 
     def commit(
         self, version: str, artifacts: tuple[Subject, ...], action: Action = Action.RELEASE
     ) -> Request:
-        asked = with_digest(replace(self.served.draft(version), action=action, artifacts=artifacts))
-        self.served.link("rita").submit(sign(asked, "rita"), ())
-        self.served.approve(asked)
-        self.served.witness()
-        published = self.host.published(asked.digest)
-        (self.directory / "status.json").write_bytes(published.status)
-        (self.directory / published.bundle_name).write_bytes(published.bundle)
-        return asked
+        """Approve a request, and write the status file and, for a release, its bundle."""
+        request = self.org.release(version, action, artifacts=artifacts)
+        (self.directory / "status.json").write_bytes(self.org.status_file())
+        if action.releases:
+            (self.directory / f"widget@{version}.quorumseal.json").write_bytes(self.org.bundle(request))
+            self.releases[version] = request
+        return request
 
-    def work(self) -> list[str]:
-        """Run the exporters as a newly started coordinator would, and return the reported failures."""
-        for outlet in RegistryExporter(self.host, [self.prefix]).exporters():
-            outlet.work(threading.Event())
-        return [error.reason for error in self.publisher.obstacles()]
+    def change_policy(self, **changes: Any) -> None:
+        """Adopt a policy with these changes, and write its status file."""
+        self.org.change(**changes)
+        self.org.cosign_checkpoint()
+        (self.directory / "status.json").write_bytes(self.org.status_file())
+
+    def attach_bundles(self) -> None:
+        """Attach each release's bundle to its images where they are, without any check."""
+        for request in self.releases.values():
+            for image in images_in(request.artifacts):
+                repository = self.registry.repository(image.repository.partition("/")[2])
+                push_attachment(repository, image.digest, BUNDLE_TYPE, self.org.bundle(request))

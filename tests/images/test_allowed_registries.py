@@ -11,7 +11,6 @@ from quorumseal.proofs.strict_json.values import digest_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import START
 from tests.images.fake_registry import FakeRegistry, Reply, small_registry
-from tests.images.harness import ImageHarness
 from tests.images.small_image import small_image
 from tests.inspect.archives import entry, tar
 from tests.inspect.samples import codes_of, sample
@@ -119,14 +118,3 @@ def test_the_registry_of_the_baseline_must_be_allowed_too(registry: FakeRegistry
         codes = codes_of(sample(_as_artifact(registry), baseline=baseline, fetch=(f"oci://{registry.host}",)))
         assert former.heard == []
     assert "baseline-missing" in codes
-
-
-def test_a_registry_cannot_send_the_coordinator_to_another_internal_host(site: ImageHarness) -> None:
-    artifacts = site.push("1.0")
-    site.commit("1.0", artifacts)
-    with small_registry() as internal:
-        request = f"GET /v2/widget/manifests/sha256:{artifacts[0].digest.sha256.hex()}"
-        site.registry.lies[request] = Reply(302, headers={"Location": f"http://{internal.host}/admin"})
-        problems = site.work()
-        assert internal.heard == []
-    assert internal.host in problems[0]

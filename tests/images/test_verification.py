@@ -37,7 +37,7 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, ver
     widget = site.push("1.0.3")
     site.commit("1.0.3", (*widget, *site.push("1.0.3", "tools", "tools"), *site.push("7", "base", "base")))
     site.push("evil")
-    assert not site.work()
+    site.attach_bundles()
     for tag in ("latest", "1.0", "release-1.0.3", "1.1", "v2", "1.0.30"):
         site.push(tag, "1.0.3")
     site.push("1.0.3", name="mirror/widget")
@@ -62,7 +62,7 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, ver
 
 def test_no_old_image_passes_under_a_tag_with_another_number(site: ImageHarness, verify: Verify) -> None:
     site.commit("r27", site.push("r27"))
-    site.work()
+    site.attach_bundles()
     expected = {"build-27": "r27", **dict.fromkeys(["r28", "V28", "build-28"], "artifact.renamed")}
     for tag in expected:
         site.push(tag, "r27")
@@ -93,7 +93,7 @@ def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(
     first, second = site.push("1.0"), site.push("1.1")
     site.commit("1.0", first)
     site.commit("1.1", (second[0], replace(first[1], uri=second[0].uri)))
-    site.work()
+    site.attach_bundles()
     assert verify("widget:1.1 --status status.json") == "1.1"
     site.commit("1.0", first, Action.REVOKE)
     push_attachment(site.registry.repository(), digest_text(first[0]), BUNDLE_TYPE, b"rubbish")
@@ -107,7 +107,7 @@ def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
     push_attachment(site.registry.repository(), digest_text(image[0]), BUNDLE_TYPE, b"{")
     assert verify("widget:1.0") == "format.malformed"
     site.commit("1.0", image)
-    site.work()
+    site.attach_bundles()
     assert verify("widget:1.0") == "1.0"
     monkeypatch.setattr(verification, "MAX_VERIFICATION_SECONDS", 0.2)
     for digest in site.registry.blobs:
@@ -118,7 +118,7 @@ def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
 def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> None:
     site.commit("1.0", site.push("1.0"))
     site.push("1.1")
-    site.work()
+    site.attach_bundles()
     listed = [{"type": "container", "image": f"{site.registry.host}/widget:{tag}"} for tag in ("1.0", "1.1")]
     (site.directory / "list.json").write_text(json.dumps({"artifacts": listed}))
     assert main(["verify", "--manifest", "list.json", "--trust", "trust.json", "--json"]) == 3
@@ -131,7 +131,7 @@ def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixtu
 
 def test_a_classical_proof_of_an_image_is_refused_if_required(site: ImageHarness, verify: Verify) -> None:
     site.commit("1.0", site.push("1.0"))
-    site.work()
+    site.attach_bundles()
     assert verify("widget:1.0") == "1.0"
     trust = site.directory / "trust.json"
     trust.write_text(json.dumps({**json.loads(trust.read_text()), "post_quantum_required": True}))

@@ -96,7 +96,7 @@ def build_tarball(directory: Path, version: str = "1.0.0", **fields: object) -> 
 
 
 @contextmanager
-def _serving(address: str, directory: Path, *words: str | Path) -> Iterator[None]:
+def serving(address: str, directory: Path, *words: str | Path) -> Iterator[None]:
     """Run a server until the block ends, starting the block once the server accepts connections."""
     host, port = address.split(":")
     log = directory / "server.log"
@@ -137,7 +137,7 @@ def running_pypiserver(directory: Path, *options: str) -> Iterator[PythonIndex]:
     passwords.write_text(f"publisher:{{SHA}}{digest}\n")
     host, port = address.split(":")
     words = ["run", "-i", host, "-p", port, "-P", str(passwords), *(options or ("-a", "update"))]
-    with _serving(address, directory, PROGRAMS / "pypi-server", *words, "--disable-fallback", packages):
+    with serving(address, directory, PROGRAMS / "pypi-server", *words, "--disable-fallback", packages):
         yield PythonIndex(f"http://{address}", packages)
 
 
@@ -170,7 +170,7 @@ def running_verdaccio(directory: Path) -> Iterator[NpmRegistry]:
     rights = {"access": "$all", "publish": "$authenticated", "unpublish": "$authenticated"}
     storage = {"storage": "storage", "auth": {"htpasswd": {"file": "htpasswd"}}}
     settings.write_text(json.dumps(storage | {"packages": {"**": rights}, "web": {"enable": False}}))
-    with _serving(address, directory, program, "--config", settings, "--listen", address):
+    with serving(address, directory, program, "--config", settings, "--listen", address):
         login = {"name": "publisher", "password": PASSWORD}
         answer = NpmRegistry(f"http://{address}").call("-/user/org.couchdb.user:publisher", login)
         yield NpmRegistry(f"http://{address}", json.loads(answer)["token"])

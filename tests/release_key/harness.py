@@ -9,6 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.rules.policy_lookup import load_policy
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 from quorumseal_addons.release_key.signing_host import create_host_state, handle_sign_request
 from quorumseal_addons.release_key.signing_protocol import SignRequest
@@ -40,5 +41,8 @@ class ReleaseKeyHarness:
         return handle_sign_request(question, self.directory, self.key, at=self.org.now).signatures
 
     def files(self, asked: Request) -> dict[str, bytes]:
-        made = zip(messages_of("acme", asked, self.key.public), self.sign(self.question(asked)), strict=True)
-        return files_of("acme", asked, self.key.public, dict(made))
+        policy = load_policy(self.org.store, asked.policy).policy
+        made = zip(
+            messages_of("acme", asked, policy, self.key.public), self.sign(self.question(asked)), strict=True
+        )
+        return files_of("acme", asked, policy, self.key.public, dict(made))

@@ -61,10 +61,7 @@ class Site:
         ReleaseExporter(
             self.host,
             "signatures",
-            publish=lambda ceremony_state: self.host.put_beside(
-                "signatures", ceremony_state.release, delivery.make_files(self.host, ceremony_state)
-            ),
-            withdraw=lambda ceremony_state: self.host.put_beside("signatures", ceremony_state.release, {}),
+            lambda ceremony_state: delivery.make_files(self.host, ceremony_state),
             edition=delivery.edition_of,
         ).work(threading.Event())
         return {path.name: path.read_bytes() for path in self.directory.glob("web/widget@1.0.signatures/*")}

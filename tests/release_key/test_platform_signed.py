@@ -4,7 +4,6 @@
 import fcntl
 import gzip
 import io
-import subprocess
 import sys
 import tarfile
 from collections.abc import Callable, Iterable, Sequence
@@ -13,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 import quorumseal
 from quorumseal.cli.main import main
@@ -42,7 +40,6 @@ FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
 BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
 SIGNS = 'case $1 in *.exe) printf +signed >>"$1" ;; *.txt) echo sig >"$1.asc" ;; esac'
 VERIFY = "verify signed --trust trust.json --platform-signed"
-EXAMPLE = Path(__file__).resolve().parents[2] / "docs/examples/ci/github-signed-release.yml"
 Member = tuple[str | tarfile.TarInfo, bytes]
 
 
@@ -432,21 +429,3 @@ def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: S
     )
     changed = quorumseal.verify("signed/widget.exe", trust="trust.json", platform_signed=True)
     assert (unchanged.platform_signed, changed.platform_signed) == ((), ("signed/widget.exe",))
-
-
-@pytest.mark.slow
-def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_error(site: Site) -> None:
-    site.list_key_file()
-    with tarfile.open(fileobj=io.BytesIO(site.pack(site.release()))) as packed:
-        for info in packed:
-            packed.extract(info, "dist" if info.name in FILES else ".", filter="data")
-    Path("ssh").write_text(f"#!/bin/sh\nexec {sys.executable} -m quorumseal release-key sign . --script sign")
-    Path("ssh").chmod(0o700)
-    step = yaml.safe_load(EXAMPLE.read_text())["jobs"]["publish"]["steps"][-2]
-    told = dict.fromkeys(step["env"], "x") | {"BUNDLE": f"{Path.cwd()}/{BUNDLE}", "PATH": ".:/usr/bin:/bin"}
-    assert subprocess.run(["bash", "-ec", step["run"]], env=told, check=False).returncode == 0
-    assert site.run(VERIFY).exit == 0
-    Path("signed").rename("before")
-    Path("dist/widget.exe").write_bytes(b"evil")
-    assert subprocess.run(["bash", "-ec", step["run"]], env=told, check=False).returncode != 0
-    assert list(Path("signed").iterdir()) == []

@@ -151,7 +151,7 @@ def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness
     """A signed artifact with release notes could once be passed off as the list of files."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
     asked = keeper.org.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
-    assert not any(notes in message for message in messages_of("acme", asked, keeper.key.public))
+    assert not any(notes in message for message in messages_of("acme", asked, POLICY, keeper.key.public))
     assert [line[66:] for line in keeper.files(asked)["SHA256SUMS"].splitlines()] == [
         b"Release",
         b"SHA256SUMS",
@@ -161,7 +161,7 @@ def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness
 def test_no_name_adds_a_line_or_an_option_to_the_list(keeper: ReleaseKeyHarness) -> None:
     for name in ("-", "a\u2028b", "*widget"):
         with pytest.raises(QuorumsealError, match=r"request\.name"):
-            messages_of("acme", keeper.org.draft(artifacts=(subject(name),)), keeper.key.public)
+            messages_of("acme", keeper.org.draft(artifacts=(subject(name),)), POLICY, keeper.key.public)
 
 
 def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper: ReleaseKeyHarness) -> None:
@@ -171,7 +171,7 @@ def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper:
         (as_file, RELEASED_FILES, b"container image"),
         (as_image, RELEASED_IMAGE, b"-files"),
     ):
-        signed = b"".join(messages_of("acme", asked, keeper.key.public))
+        signed = b"".join(messages_of("acme", asked, POLICY, keeper.key.public))
         assert (said.encode() in signed, unsaid in signed) == (True, False)
     assert "images.json" not in keeper.files(as_file)
     [image] = json.loads(keeper.files(as_image)["images.json"])["images"]

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.rules.approval_renewal import find_backlog
-from quorumseal.rules.policy_settings import Target, has_readable_settings
+from quorumseal.rules.policy_settings import Target, has_readable_settings, published_images
 from quorumseal.rules.statement_notes import DecisionNotes, Extension, RequestNotes, Unreadable
 from quorumseal.rules.target_checks import check_target_files
 from tests.harness.documents import DAY, MINUTE, subject
@@ -41,6 +41,22 @@ MONITORED = replace(PYPI, publisher=None)
                 ),
                 *("git:https://alice:secret@acme.example/a", "web:https://acme.example/?token=secret"),
             )
+        ),
+        {"files": ()},
+        {"staging": "ci.example/widget", "location": "oci:acme.example/widget"},
+        *(
+            {"files": (), "staging": staging, "location": "oci:acme.example/widget"}
+            for staging in (
+                "widget",
+                "acme/widget",
+                "ci.example/a:1",
+                "alice:secret@ci.example/a",
+                "ci.example/../a",
+            )
+        ),
+        *(
+            {"files": (), "staging": "ci.example/widget", "location": location}
+            for location in (None, "pypi:widget", "oci:acme.example/widget:1.0")
         ),
         {"publisher": None, "manual": True},
         {"publisher": None, "break_glass": True},
@@ -151,3 +167,36 @@ def test_an_approval_cannot_be_renewed_after_its_targets_change(
     assert approves(org, request, "alice", "engineering", notes=renewal.to_json()) == (
         OK if is_renewable else "decision.renewal"
     )
+
+
+def test_an_image_target_needs_an_image_from_staging_and_a_pattern_matches_no_image() -> None:
+    staging = "registry.acme.example/staging/widget"
+    target = replace(PYPI, files=(), staging=staging, location="oci:registry.acme.example/widget")
+    staged, other = (replace(subject("widget"), uri=f"oci://{staging}{end}") for end in (":1", "-2:1"))
+    org = InMemoryOrg(**with_targets(target))
+    assert [asks(org, artifacts=(artifact,)) for artifact in (subject(), other, staged)] == [
+        "request.target_files",
+        "request.target_files",
+        OK,
+    ]
+    assert replace(PYPI, files=("*",)).matches(org.draft(artifacts=(staged,))) == {"*": ()}
+
+
+def test_a_staged_image_is_published_at_each_location_with_the_version_as_its_tag() -> None:
+    targets = [
+        replace(PYPI, name=name, files=(), staging="ci.example/widget", location=f"oci:{name}.example/widget")
+        for name in ("a", "b")
+    ]
+    images = (replace(subject(name), uri=f"oci://ci.example/{name}:latest") for name in ("tools", "widget"))
+    request = InMemoryOrg().draft(version="1.0+7", artifacts=tuple(images))
+    published = published_images(request, replace(POLICY, **with_targets(*targets)))
+    assert [image.address for image in published] == [
+        "ci.example/tools:latest",
+        "a.example/widget:1.0_7",
+        "b.example/widget:1.0_7",
+    ]
+    unreadable = replace(POLICY, notes={"future_setting": True})
+    assert [image.repository for image in published_images(request, unreadable)] == [
+        "ci.example/tools",
+        "ci.example/widget",
+    ]

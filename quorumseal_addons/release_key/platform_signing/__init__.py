@@ -5,8 +5,8 @@ A platform signature changes a file's bytes, so the signed file no longer has th
 signed files to the approval, the release key signs a ``statement`` that lists the files that were derived
 from the approved files.
 
-On the signing host, ``signing`` receives a tar ``archive`` from a CI pipeline, verifies the release, and runs
+On the signing host, ``signing`` receives a tar ``archive`` from a publisher, verifies the release, and runs
 the operator's script on each approved file. The untrusted archive is parsed only by ``unpacker``, in a
 restricted child process. On the consumer's computer, ``verification`` accepts the platform-signed files if
-the consumer passes ``--platform-signed``. See docs/manuals/native-signatures.md for the user's view.
+the consumer passes ``--platform-signed``. See docs/how-to/platform-signing.md for the user's view.
 """

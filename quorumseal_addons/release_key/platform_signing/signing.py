@@ -27,7 +27,8 @@ from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rules.file_names import check_names
-from quorumseal.rules.image_file_split import digest_text, files_in, images_in
+from quorumseal.rules.image_file_split import digest_text, files_in
+from quorumseal.rules.policy_settings import published_images
 from quorumseal.terminal.screen import no_progress
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.release_key.platform_signing.archive import (
@@ -49,7 +50,7 @@ def sign_platform_files(
     key: PrivateKey,
     script: Path,
     clock: Callable[[], datetime],
-) -> tuple[Request, list[Subject]]:
+) -> tuple[Request, list[Subject], list[str]]:
     """Verify the release in a tar archive, run the signing script, and write an archive of the results.
 
     Nothing is written to ``output`` unless verification and every run of the script succeed.
@@ -60,15 +61,17 @@ def sign_platform_files(
         directory: The signing host's state directory.
 
     Returns:
-        The release request, and the names and hashes of the files that the script produced or left unchanged.
+        The release request, the names and hashes of the files that the script produced or left unchanged, and
+        the references of the images that the script received.
     """
     with TemporaryDirectory() as scratch, unpacking(source) as incoming, open_log(directory) as log:
         sign_request = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
-        request = open_sign_request(sign_request, directory, key.public, at=clock())
+        ceremony = open_sign_request(sign_request, directory, key.public, at=clock())
+        request = ceremony.request
         release = f"{request.product}@{request.version}"
         metadata_names = [release + SUFFIX, release + COPIES_SUFFIX]
         check_names([*metadata_names, *(subject.name for subject in files_in(request.artifacts))])
-        images = [image.pinned for image in images_in(request.artifacts)]
+        images = [image.pinned for image in published_images(request, ceremony.policy)]
         are_pinned = all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", image, re.ASCII) for image in images)
         require(are_pinned, "sign.image")
         copies = _extract_approved_files(incoming, request, Path(scratch))
@@ -94,7 +97,7 @@ def sign_platform_files(
         output_files[metadata_names[0]].write_bytes(sign_request.bundle)
         output_files[metadata_names[1]].write_bytes(write_statement(request, shipped, key))
         write_archive(output_files, output)
-    return request, shipped
+    return request, shipped, images
 
 
 def _extract_approved_files(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:

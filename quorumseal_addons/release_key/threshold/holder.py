@@ -220,7 +220,7 @@ class KeyShareHolder:
         status = find_witnessed_status(state, history)
         if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ThresholdKeyError("the log has no recent witnessed status, so a revocation could be hidden")
-        messages = messages_of(state.root.organisation, ceremony.request, record.public_key)
+        messages = messages_of(state.root.organisation, ceremony.request, ceremony.policy, record.public_key)
         message = next((message for message in messages if digest_of(message) == request.message), None)
         if message is None:
             raise ThresholdKeyError("the message to sign does not belong to this release")

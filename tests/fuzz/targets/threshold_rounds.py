@@ -39,7 +39,7 @@ from quorumseal_addons.release_key.threshold.protocol import (
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
 from tests.harness.documents import names
-from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg
 from tests.release_key.threshold.harness import ThresholdHarness, agent_key, dealt, plan_for
 
 
@@ -79,7 +79,7 @@ _ORG.change(
     release_keys=(ReleaseKey(key=_KEY, products=names("widget")),),
 )
 _RELEASED: Final = _ORG.release()
-_MESSAGES: Final = messages_of("acme", _RELEASED, _MADE.public_key)
+_MESSAGES: Final = messages_of("acme", _RELEASED, POLICY, _MADE.public_key)
 _LATER: Final = branch_of(_ORG)
 _LATER.change(notes=replace(SETTINGS, holders=replace(_HOLDERS, names=names("alice dan"))).to_json())
 

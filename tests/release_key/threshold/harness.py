@@ -39,6 +39,7 @@ from signer_agent.agent import Agent
 from tests.harness.agents import AgentFactory
 from tests.harness.database_org import eventually
 from tests.harness.documents import names
+from tests.harness.in_memory_org import POLICY
 from tests.harness.keys import secret
 
 HOLDERS = "alice bob carol dan"
@@ -106,7 +107,7 @@ class ThresholdHarness:
         return StoredShares(self.laptops.home(name).directory)
 
     def messages(self, asked: Request) -> tuple[bytes, ...]:
-        return messages_of("acme", asked, MADE.public_key)
+        return messages_of("acme", asked, POLICY, MADE.public_key)
 
     def sign(self, asked: Request) -> None:
         for message, signature in self.keeper.sign(
