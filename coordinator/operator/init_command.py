@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing
 from typing import Final
 
+from coordinator.operator import release_pipeline
 from coordinator.operator.invitations import INVITATION_LIMITS, LOOPBACK_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_data_dir import (
     JOB_KEY,
@@ -17,14 +18,6 @@ from coordinator.operator.new_data_dir import (
     open_unused_database,
     read_layout,
     write_new_file,
-)
-from coordinator.operator.release_pipeline import (
-    JOB_MACHINE,
-    PipelineOptions,
-    add_pipeline_options,
-    enroll_job_machine,
-    suggest_settings,
-    write_workflow,
 )
 from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
@@ -61,7 +54,8 @@ To release from CI to a registry, replace --address with options like these:
     --job github.com/acme/widget=456789 --account alice=583231
 
 Each ID is the number by which GitHub or GitLab identifies the repository or the
-account. A repository that is not on github.com is assumed to be on GitLab."""
+account. Repeat --account for each person who may push release tags. A
+repository that is not on github.com is assumed to be on GitLab."""
 _WITH_STATUS_URL: Final = (
     "Trust files will check for revocations at {url}. While that server is down, your users' "
     '"quorumseal verify" can fail unless they add --offline.'
@@ -72,7 +66,7 @@ _WITHOUT_STATUS_URL: Final = (
 )
 
 
-class Options(CommandOptions, DataDirOption, LayoutOptions, PipelineOptions):
+class Options(CommandOptions, DataDirOption, LayoutOptions, release_pipeline.PipelineOptions):
     """The options of ``quorumseal coordinator init``."""
 
     organization: str
@@ -101,7 +95,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="an initial signer and their comma-separated roles (repeatable)",
     )
     parser.add_argument("--policy", metavar="FILE", help="use this policy instead of --product and --signer")
-    add_pipeline_options(parser)
+    release_pipeline.add_pipeline_options(parser)
     add_layout_options(parser)
     add_directory_option(parser)
     parser.add_argument("--demo", action="store_true", help=SUPPRESS)
@@ -124,10 +118,12 @@ def run(options: Options) -> int:
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, store_first_policy_draft(transaction, settings))
             if options.job:
-                enroll_job_machine(transaction, settings, invitations.pop(JOB_MACHINE))
+                voucher = invitations.pop(release_pipeline.JOB_MACHINE).key
+                release_pipeline.enroll_job_machine(transaction, settings, voucher)
         with directory.settings_file.open("a") as file:
             file.writelines(_addon_settings(options))
-    workflows = {job.workflow: write_workflow(job, settings) for job in policy.jobs or () if options.job}
+    jobs = (policy.jobs or ()) if options.job else ()
+    workflows = {job.workflow: release_pipeline.write_workflow(job, settings) for job in jobs}
     if options.json:
         lines = {name: str(invitation) for name, invitation in invitations.items()}
         places = {"directory": str(directory.path), "address": settings.address}
@@ -161,7 +157,7 @@ def _choose_policy_file(options: Options) -> str:
     for name, roles in options.signer:
         roles_of[name] |= roles
     products = list(dict.fromkeys(options.product))
-    settings = suggest_settings(options, products, demo=options.demo)
+    settings = release_pipeline.suggest_settings(options, products, demo=options.demo)
     return suggest_policy_file(options.organization, products, roles_of, settings)
 
 

@@ -197,9 +197,8 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     screen.say(Severity.PROVED, f"The organization {organization} is set up. You joined as {name}.")
     screen.line()
     settings = state.settings if isinstance(state.settings, PolicySettings) else PolicySettings()
-    if tables := [
-        f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name
-    ]:
+    if name in settings.publishers:
+        tables = [f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name]
         file = shell_quote(str(agent.home.settings_file))
         screen.line(f"To publish releases, add {all_of(tables)} to {file}, and keep this agent running.")
         screen.command("Then check the setup:", agent.home.command("doctor"))
@@ -210,11 +209,8 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     )
     verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     screen.command("They can then verify a release:", verify)
-    request = agent.home.command(f"request {product}@1.0 FILE")
-    screen.command(
-        "To request your first release:",
-        "git tag v1.0 && git push origin v1.0" if settings.job_of(product) else request,
-    )
+    tag, request = "git tag v1.0 && git push origin v1.0", agent.home.command(f"request {product}@1.0 FILE")
+    screen.command("To request your first release:", tag if settings.job_of(product) else request)
 
 
 def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:

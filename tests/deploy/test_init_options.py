@@ -83,7 +83,7 @@ def test_a_repository_on_another_host_gets_a_gitlab_job(team: ProcessOrg) -> Non
         ("--job github.com/acme/widget=1", "--job and --account must be used together"),
         ("--account alice=1", "--job and --account must be used together"),
         (f"{JOB} --account dan=2", "lists dan, but the policy has no such person"),
-        ("--publisher pypi:widget --product gadget", "need exactly one --product"),
+        ("--publisher pypi:widget --product gadget", "allow one --product"),
         ("--publisher pypi:widget --signer publisher=release", "under both [people] and [machines]"),
     ],
 )
