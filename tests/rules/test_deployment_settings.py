@@ -1,15 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests which values the policy's ``status_url`` can have."""
+"""Tests the policy settings that ``coordinator init`` drafts: ``status_url`` and the targets' publishers."""
 
 import pytest
 
 from quorumseal.errors import FormatError
+from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.policy_settings import PolicySettings
+from tests.harness.publishers import PYPI
 
 
 def read_settings(url: str) -> PolicySettings:
     return PolicySettings.read(FieldReader({**PolicySettings().to_json(), "status_url": url}))
+
+
+def test_a_target_without_a_publisher_adds_none() -> None:
+    targets = PYPI, replace(PYPI, name="manual-upload", publisher=None)
+    assert PolicySettings(targets=targets).publishers == {PYPI.publisher}
 
 
 def test_an_https_url_is_accepted() -> None:
