@@ -200,7 +200,7 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     if name in settings.publishers:
         tables = [f"[publish.{target.name}]" for target in settings.targets or () if target.publisher == name]
         file = shell_quote(str(agent.home.settings_file))
-        screen.line(f"To publish releases, add {all_of(tables)} to {file}, and keep this agent running.")
+        screen.command(f"To publish, keep this agent running, and add {all_of(tables)} to:", file)
         screen.command("Then check the setup:", agent.home.command("doctor"))
         return
     screen.command(

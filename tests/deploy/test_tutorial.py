@@ -63,8 +63,8 @@ def test_a_tag_and_three_approvals_put_a_package_on_the_index(team: ProcessOrg) 
         team.serve()
 
         joining = [
-            team.spawn(name, f"{line.removesuffix(' --at-login')} --no-passphrase --yes")
-            for line, name in re.findall(r"quorumseal (join (\w+)@.*)", shown)
+            team.spawn(name, f"{line} --new-key --no-passphrase --no-at-login --yes")
+            for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown)
         ]
         *people, publisher = (team.finish(process).text for process in joining)
         assert ["git push origin v1.0" in text for text in people] == [True] * 3
