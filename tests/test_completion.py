@@ -13,7 +13,7 @@ COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completio
     ("typed", "offered"),
     [
         ("ver", "verify"),
-        ("key ", "rotate block"),
+        ("key ", "rotate offline block"),
         ("verify widget.tar.gz --tr", "--trust"),
         ("export policy ky", "kyverno"),
         ("verify --trust ", ""),  # With no suggestions, bash completes file names.

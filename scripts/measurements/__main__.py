@@ -8,15 +8,17 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from quorumseal.kernel.documents import Sha256, Subject, read_file, write_file
+from quorumseal.kernel.documents import Sha256, Subject, read_file, read_payload, write_file
 from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -26,7 +28,7 @@ from scripts.measurements.costs import format_result, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
 from tests.harness.documents import ARTIFACT, GOOD, HOUR, START
 from tests.harness.example_org import FIRST, INITIAL_SIGNERS, ExampleOrg
-from tests.harness.keys import secret
+from tests.harness.process_org import open_process_org
 
 _PROJECT: Final = Path(__file__).parents[2]
 _BUNDLE: Final = "release.quorumseal.json"
@@ -37,7 +39,7 @@ _VERIFIERS: Final = {
 }
 _COSIGN: Final = (
     *("cosign", "verify-blob-attestation", "--insecure-ignore-tlog", "--type", Approval.TYPE),
-    *("--key", "approver.pem", "--bundle", "approval.json", ARTIFACT),
+    *("--key", "approver.pem", "--bundle", "approval.json"),
 )
 
 
@@ -54,7 +56,8 @@ def main() -> None:
         directory = Path(scratch)
         _prepare(directory)
         print("Median CPU time and peak memory. A result that misses its target is marked with '!'.")
-        _small_file(directory, "Ed25519 keys", INITIAL_SIGNERS, short_rounds)
+        _new_team(directory, short_rounds)
+        _small_file(directory, "classical Ed25519 keys", INITIAL_SIGNERS, short_rounds)
         _small_file(directory, "a P-256 key among them", "alice/p256 bob carol dan", short_rounds)
         _loaded_lines(directory)
         _long_status(directory, releases, short_rounds)
@@ -73,14 +76,40 @@ def _prepare(directory: Path) -> None:
     (directory / ARTIFACT).write_bytes(GOOD)
 
 
+def _new_team(directory: Path, rounds: int) -> None:
+    """Measure a release that a new team of three has made with real commands, and so with hybrid keys."""
+    (directory / "team").mkdir()
+    with open_process_org(directory / "team") as team:
+        team.create_organization().release("1.0")
+        team.publish("widget@1.0")
+        consumer, artifact = team.computer("consumer"), "widget-1.0.tar.gz"
+        if not team.verify("1.0", "--json").json["post_quantum"]:
+            raise RuntimeError("a new team's proof is not post-quantum")
+    words = ("verify", artifact, "--trust", "trust.json")
+    verifiers = {"Python": (_VERIFIERS["Python"][0], *words), "Go": (str(directory / "verifier"), *words)}
+    bundle = (consumer / "widget@1.0.quorumseal.json").read_bytes()
+    title = "a new team of three, with its status file"
+    _compare_with_cosign(consumer, title, verifiers, bundle, artifact, rounds)
+    print(f"  Bundle {format_result(len(bundle) / 1000, 80, 0)}  kB")
+
+
 def _small_file(directory: Path, title: str, approvers: str, rounds: int) -> None:
     bundle = ExampleOrg().release(approvers)
     (directory / _BUNDLE).write_bytes(bundle)
-    approval = read_body(read_file(bundle, Bundle).entries[1], Envelope)
-    key = secret(approvers.split()[0]).public
+    _compare_with_cosign(directory, title, _VERIFIERS, bundle, ARTIFACT, rounds)
+
+
+def _compare_with_cosign(
+    directory: Path, title: str, verifiers: Mapping[str, tuple[str, ...]], data: bytes, file: str, rounds: int
+) -> None:
+    bundle = read_file(data, Bundle)
+    approval = read_body(bundle.entries[1], Envelope)
+    key = load_key(read_payload(bundle.signed.policy.payload, Policy).signers_of(approval)[0].key)
+    if key is None:
+        raise RuntimeError("the first approver's key is unusable")
     (directory / "approval.json").write_bytes(sigstore_bundle(approval, key))
     (directory / "approver.pem").write_bytes(key.to_pem())
-    costs = measure({**_VERIFIERS, "cosign": _COSIGN}, directory, rounds)
+    costs = measure({**verifiers, "cosign": (*_COSIGN, file)}, directory, rounds)
     print(f"\nA small file, {title}: CPU time relative to cosign with one approval ({costs['cosign']})")
     for name, target in ("Python", 2.25), ("Go", 0.25):
         ratio = costs[name].seconds / costs["cosign"].seconds

@@ -63,7 +63,7 @@ def without_keys() -> Iterator[BadInput]:
     heavy = changed(entries=[*statements, {**commit, "body": _many_objects(_MAX_PADDING_BYTES)}])
     yield BadInput("a commit of many objects", 3, heavy, status)
     large_status = canonical_json({**json.loads(status), "notes": _many_objects(_MAX_PADDING_BYTES)})
-    yield BadInput("the same, plus a large status", 3, heavy, large_status)
+    yield BadInput("the same, plus a large status", 7, heavy, large_status)
 
 
 def with_the_logs_key() -> Iterator[BadInput]:
@@ -83,7 +83,7 @@ def with_the_logs_key() -> Iterator[BadInput]:
         return write_file(StatusFile(signed=acme.log.governance.signed, status=envelope))
 
     outcomes = [{"commit": f"sha256:{number:064x}"} for number in range(room // 85)]
-    yield BadInput("a status of 73,000 outcomes", 0, bundle, changed(outcomes=outcomes, notes={"": _WIDE}))
+    yield BadInput("a status of 73,000 outcomes", 7, bundle, changed(outcomes=outcomes, notes={"": _WIDE}))
     proofs = _long_proofs(statement["predicate"]["proofs"], room)
     yield BadInput("a status with unknown cosigners", 0, bundle, changed(proofs=proofs))
     recent = [{"entries": entries}] * MAX_RECENT_CEREMONIES

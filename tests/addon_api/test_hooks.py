@@ -56,6 +56,7 @@ import signer_agent.organization.block_command
 import signer_agent.organization.check_command
 import signer_agent.organization.edit_command
 import signer_agent.organization.join_command
+import signer_agent.organization.offline_key_command
 import signer_agent.organization.rotate_command
 import signer_agent.organization.show_command
 import signer_agent.organization.sign_command
@@ -67,6 +68,7 @@ import signer_agent.requests.break_glass_command
 import signer_agent.requests.cancel_command
 import signer_agent.requests.extend_command
 import signer_agent.requests.hold_command
+import signer_agent.requests.publish_command
 import signer_agent.requests.remind_command
 import signer_agent.requests.report_command
 import signer_agent.requests.request_command
@@ -175,6 +177,8 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(signer_agent.organization.edit_command),
         command(signer_agent.organization.sign_command),
         command(signer_agent.organization.rotate_command),
+        command(signer_agent.organization.offline_key_command),
+        command(signer_agent.requests.publish_command),
         command(signer_agent.organization.block_command),
         command(coordinator.operator.try_command),
         command(quorumseal.cli.doctor_command),

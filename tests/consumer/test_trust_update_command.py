@@ -172,7 +172,7 @@ def test_a_revocation_that_the_organization_never_logged_does_not_freeze_the_pin
 def test_a_stalled_download_does_not_undo_a_change_to_the_trust_file(downloads: ConsumerDir) -> None:
     status = downloads.acme.status()
 
-    def change_and_answer(_: object) -> bytes:
+    def change_and_answer(_: object) -> list[bytes]:
         downloads.trust(status_required=True)
         return page(status)
 

@@ -74,6 +74,12 @@ class OldOrg:
                 writer.clock.record_agreement()
                 writer.run(adopt).result()
         self.team.serve()
+        for name in (
+            "alice",
+            "bob",
+            "carol",
+        ):  # Unlike other commands, this one has no time limit for reading.
+            self.team.run(name, "agent run --once")
 
     def get(self, path: str) -> tuple[int, str]:
         with closing(HTTPConnection(self.monitor)) as connection:
