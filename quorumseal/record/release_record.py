@@ -17,9 +17,11 @@ from quorumseal.record.timeline import TimelineEvent, events_of
 from quorumseal.rules.approval_renewal import is_from_job, is_resumable, who_can_renew
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason
+from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.pending_approvers import who_could_veto
+from quorumseal.rules.receipts import people_who_may_publish
 from quorumseal.rules.release_validity import Validity, ValidityResult, validity_of
 from quorumseal.rules.statement_notes import Report, Unreadable
 
@@ -61,6 +63,7 @@ class PendingAction(StrEnum):
 
     REPORT = "report"
     RATIFY = "ratify"
+    PUBLISH = "publish"
     ASK_AGAIN = "ask-again"
     RESUME = "resume"
     RERUN_JOB = "rerun-job"
@@ -76,6 +79,18 @@ class NextStep(Frozen):
     who: tuple[str, ...]
     do: PendingAction
     request: str | None = None
+
+
+class DeliveryRecord(Frozen):
+    """The state of a release at one target. It is based on receipts, which are the publisher's claims."""
+
+    target: str
+    location: str | None
+    publisher: str
+    state: DeliveryState
+    reason: DeliveryReason | None
+    at: datetime
+    """The date of the latest receipt, or the time of the approval if there is no receipt."""
 
 
 class ReleaseRecord(Frozen):
@@ -98,6 +113,8 @@ class ReleaseRecord(Frozen):
     evidence: tuple[NamedDigest, ...]
     witnesses: tuple[str, ...]
     next: tuple[NextStep, ...]
+    deliveries: tuple[DeliveryRecord, ...]
+    """The state of the main request's files at each target that has a publisher under the active policy."""
 
     @property
     def is_stopped(self) -> bool:
@@ -107,6 +124,10 @@ class ReleaseRecord(Frozen):
     def request(self, digest: str) -> RequestRecord:
         """Return the request with the given digest, or raise ``KeyError`` if the record does not have it."""
         return {request.digest: request for request in self.requests}[digest]
+
+    def deliveries_in(self, *states: DeliveryState) -> list[DeliveryRecord]:
+        """Return the deliveries that are in any of the given states."""
+        return [delivery for delivery in self.deliveries if delivery.state in states]
 
     def awaits(self, name: str) -> bool:
         """Return whether the named signer can currently approve or veto an open request for this release."""
@@ -168,6 +189,7 @@ def make_record(
     timelines = (events_of(by_digest[request.digest], request.noun, attached) for request in requests)
     events = (event for timeline in timelines for event in timeline)
     evidence = () if isinstance(ceremony_state.notes, Unreadable) else ceremony_state.notes.evidence
+    deliveries = tuple(_record_deliveries(ceremony_state, state, history, at))
     return ReleaseRecord(
         product=ceremony_state.request.product,
         version=ceremony_state.request.version,
@@ -182,10 +204,34 @@ def make_record(
         witnesses=tuple(sorted(ceremony_state.witnessed)),
         next=(
             *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
+            *_publish_steps(ceremony_state, deliveries, state),
             *_open_request_steps(requests, by_digest, state),
             *_steps_after_policy_change(requests, ceremonies, state, history, at),
         ),
+        deliveries=deliveries,
     )
+
+
+def _record_deliveries(
+    main: CeremonyState, state: LogState, history: LogHistory, at: datetime
+) -> Iterator[DeliveryRecord]:
+    for delivery in deliveries_of(main, state, history, at=at):
+        yield DeliveryRecord(
+            target=delivery.target.name,
+            location=delivery.target.location,
+            publisher=delivery.target.publisher or "",
+            state=delivery.state,
+            reason=delivery.reason,
+            at=delivery.at,
+        )
+
+
+def _publish_steps(
+    main: CeremonyState, deliveries: Sequence[DeliveryRecord], state: LogState
+) -> Iterator[NextStep]:
+    if any(delivery.state is DeliveryState.NEEDS_PUBLISH for delivery in deliveries):
+        people = _people_with_usable_keys(people_who_may_publish(main.request, state.policy), state)
+        yield NextStep(who=people, do=PendingAction.PUBLISH)
 
 
 def _choose_main(

@@ -159,7 +159,7 @@ def deliveries_of(
         earliest = last_at if receipts else at
         if validity is Validity.REVOKED and last is DeliveryOutcome.WITHDRAWN:
             return result(state=DeliveryState.WITHDRAWN)
-        if validity is Validity.REVOKED and _may_be_at_target(outcomes):
+        if validity is Validity.REVOKED and may_be_at_target(outcomes):
             failures = len([*takewhile(DeliveryOutcome.NOT_WITHDRAWN.__eq__, reversed(outcomes))])
             # Once the version's replacement may be at the target, a withdrawal could remove the replacement.
             if failures >= MAX_ATTEMPTS or _receipts(later, target):
@@ -261,7 +261,7 @@ def _receipts(ceremonies: Iterable[CeremonyState], target: Target) -> list[Recei
     return sorted((own for own in receipts if own.target == target.name), key=lambda own: own.signed_at)
 
 
-def _may_be_at_target(outcomes: Sequence[DeliveryOutcome]) -> bool:
+def may_be_at_target(outcomes: Sequence[DeliveryOutcome]) -> bool:
     """Return whether any attempt started and was not refused. A failed attempt may have uploaded files."""
     return DeliveryOutcome.DELIVERED in outcomes or any(
         outcome is DeliveryOutcome.STARTED and following is not DeliveryOutcome.REFUSED

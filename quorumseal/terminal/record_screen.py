@@ -26,6 +26,7 @@ from quorumseal.record.request_summary import CountedApproval, RequestRecord, Ro
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED, TimelineEvent
 from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.terminal.delivery_text import delivery_summary, describe_delivery
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
@@ -118,7 +119,14 @@ def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, 
 
 
 def draw_next_steps(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
-    """Draw the commands that the viewer can run next, if there are any."""
+    """Draw the state of each delivery, and the commands that the viewer can run next, if there are any."""
+    if record.deliveries:
+        screen.line()
+        screen.line("Deliveries")
+    width = max((len(delivery.target) for delivery in record.deliveries), default=0)
+    for delivery in record.deliveries:
+        severity, text = describe_delivery(delivery)
+        screen.item(delivery.target.ljust(width), text, mark=severity)
     if commands := next_commands(record, viewer):
         screen.line()
     for label, command in commands:
@@ -135,6 +143,12 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
         warnings = record.verdict.alarms + record.verdict.warnings
         if warnings and severity is Severity.WAITING:
             status += f"; {count_text(warnings, 'warning')}"
+        if summary := delivery_summary(record):
+            status += f"; {summary}"
+        if severity is Severity.PROVED and Severity.WARNING in dict(
+            map(describe_delivery, record.deliveries)
+        ):
+            severity = Severity.WARNING
         screen.item(name.ljust(width), status, mark=severity, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
 

@@ -19,6 +19,7 @@ from quorumseal.record.release_record import (
 )
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.rules.delivery import DeliveryState
 from quorumseal.rules.extensions_and_reports import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.release_validity import Validity
 from quorumseal.terminal.formatting import MAX_LISTED_NAMES, count_text, names_text
@@ -177,6 +178,10 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
         if step.do in (PendingAction.RESUME, PendingAction.RENEW):
             commands += _commands_after_policy_change(step, viewer)
             continue
+        if step.do is PendingAction.PUBLISH and viewer.name not in step.who:
+            label = f"To deliver it, ask {names_text(step.who, 'or', limit=3)} to run:"
+            commands.append((label, f"quorumseal publish {release}"))
+            continue
         if _needs_others_to_stop_release(step, record, viewer):
             label = f"Call {names_text(step.who, 'or', limit=3)} and ask them to run:"
             commands.append((label, f"quorumseal approve {release}{which}"))
@@ -185,6 +190,11 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             commands.append((label, f"quorumseal {subcommand} {release}{which}{options}{viewer.options}"))
     if record.verdict.state is ReleaseState.APPROVED and not commands:
         commands.append(("To download the bundle:", f"quorumseal fetch {release}{viewer.options}"))
+        if record.deliveries_in(DeliveryState.PENDING, DeliveryState.DELIVERING, DeliveryState.FAILED):
+            commands.append(("To check on the delivery:", f"quorumseal show {release}{viewer.options}"))
+        if record.deliveries_in(DeliveryState.REFUSED):
+            label = "The publisher's output gives the cause. To try again, an approver can run:"
+            commands.append((label, f"quorumseal publish {release}{viewer.options}"))
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
     return commands
@@ -257,6 +267,8 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
             yield f"{advice} To check:", "wait", ""
         case PendingAction.RATIFY if is_mine:
             yield "To request the regular approvals (ratification):", "request", ""
+        case PendingAction.PUBLISH:
+            yield "To deliver it now:", "publish", ""
         case PendingAction.REPORT if is_mine:
             yield "To submit the incident report:", "report", " --reason TEXT"
         case PendingAction.ASK_AGAIN if is_mine:

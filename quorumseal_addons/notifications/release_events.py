@@ -14,10 +14,12 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.delivery import DeliveryReason, DeliveryState
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.release_validity import Validity, validity_of
-from quorumseal.rules.statement_notes import Unreadable
+from quorumseal.rules.statement_notes import GoAhead, Unreadable
+from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.times import time_text
@@ -37,6 +39,13 @@ APPROVED: Final = "approved"
 MIN_APPROVED_TIME: Final = timedelta(seconds=10)
 """Delays an "approved" notification, because an agent may cosign the log just before it revokes a release."""
 MAX_WAIT_FOR_WITNESS: Final = timedelta(minutes=1)
+_UNSETTLED: Final = (
+    DeliveryState.PENDING,
+    DeliveryState.DELIVERING,
+    DeliveryState.FAILED,
+    DeliveryState.PAUSED,
+)
+"""The states from which a delivery can come to need ``publish`` without a new entry about its release."""
 
 
 class ReleaseEvents:
@@ -58,6 +67,7 @@ class ReleaseEvents:
             any(request.is_open for request in self._record.requests)
             or verdict.state in (ReleaseState.NEEDS_WITNESS, ReleaseState.HELD)
             or (verdict.state is ReleaseState.APPROVED and verdict.break_glass)
+            or bool(self._record.deliveries_in(*_UNSETTLED))
         )
 
     def draw(self) -> Iterator[Notification]:
@@ -85,6 +95,7 @@ class ReleaseEvents:
         for request in record.requests:
             yield from RequestEvents(record, request, self._ceremonies[request.digest], self._state).draw()
         yield from self._draw_reports_due()
+        yield from self._draw_deliveries()
 
     def _status_notice(
         self, kind: str, subject: str, *more: str, at: datetime, line: str = ""
@@ -169,10 +180,42 @@ class ReleaseEvents:
             yield replace(notice, about=f"{notice.about} {freed}", to=everybody(self._state))
         elif not is_in_doubt:
             subject = f"{'Ratified' if main.ratifies else 'Approved'}: {self._name}{count_warnings(main)}"
-            notice = self._status_notice(
-                APPROVED, subject, *describe_approvals(main), at=since + MIN_APPROVED_TIME
-            )
+            details = (*describe_approvals(main), *map(delivery_line, record.deliveries))
+            notice = self._status_notice(APPROVED, subject, *details, at=since + MIN_APPROVED_TIME)
             yield replace(notice, command=f"quorumseal fetch {self._ceremony.release}")
+
+    def _draw_deliveries(self) -> Iterator[Notification]:
+        """Yield the results of deliveries. Nobody has to act on a failure that will be retried."""
+        record, name, release = self._record, self._name, self._ceremony.release
+        go_aheads = self._ceremony.declarations(GoAhead)
+        asked = frozenset({self._main.requester, *(go_ahead.signer for go_ahead in go_aheads)})
+        able, publish = frozenset(self._who(PendingAction.PUBLISH)), f"quorumseal publish {release}"
+        waiting = []
+        for delivery in record.deliveries:
+            target, to, command = delivery.target, asked, f"quorumseal show {release}"
+            # The publisher's date identifies a result even after a ratification becomes the main request.
+            about, at = f"{target} {delivery.at}", delivery.at + MIN_APPROVED_TIME
+            advice = f"The command's output is in ~/.quorumseal/publish/{target}/output.log on the publisher."
+            if delivery.state is DeliveryState.DELIVERED and not record.is_stopped:
+                kind, subject, advice = "delivered", f"Reported as delivered to {target}: {name}", ""
+            elif delivery.state is DeliveryState.REFUSED:
+                kind, subject = "delivery-refused", f"Delivery to {target} refused: {name}"
+            elif delivery.reason is DeliveryReason.ATTEMPTS:
+                kind, subject = "delivery-failed", f"Delivery to {target} failed: {name}"
+                to, command, at = asked | able, publish, record.as_of
+            elif delivery.state is DeliveryState.NOT_WITHDRAWN:
+                kind, subject = "not-withdrawn", f"Revoked, but not withdrawn from {target}: {name}"
+                to, about, at, advice = everybody(self._state), f"{record.main} {target}", record.as_of, ""
+            else:
+                waiting += [delivery_line(delivery)] * (delivery.state is DeliveryState.NEEDS_PUBLISH)
+                continue
+            notice = self._status_notice(kind, subject, at=at, line=delivery_line(delivery))
+            paragraphs = (*notice.paragraphs, *filter(None, [advice]))
+            yield replace(notice, about=about, to=to, command=command, paragraphs=paragraphs)
+        if waiting:  # One go-ahead covers all targets, so one notification does too.
+            subject, line = f"Ready to publish: {name}", "\n".join(waiting)
+            notice = self._status_notice("publish", subject, at=record.as_of, line=line)
+            yield replace(notice, round=str(len(go_aheads)), to=able, command=publish)
 
     def _draw_reports_due(self) -> Iterator[Notification]:
         settings = self._state.settings

@@ -30,9 +30,14 @@ def notes_with(*targets: Target, **settings: Any) -> dict[str, Any]:
     return replace(SETTINGS, agents=agents, targets=targets or None, **settings).to_json()
 
 
+def with_targets(**changes: Any) -> dict[str, Any]:
+    """Return the arguments for an organization with both targets, with ``changes`` applied to ``index``."""
+    return {"signers": SIGNERS, "notes": notes_with(replace(INDEX, **changes), SITE)}
+
+
 def publishing_org(**changes: Any) -> InMemoryOrg:
     """Return the organization, with ``changes`` applied to the target ``index``."""
-    return InMemoryOrg(signers=SIGNERS, notes=notes_with(replace(INDEX, **changes), SITE))
+    return InMemoryOrg(**with_targets(**changes))
 
 
 def delivery(org: InMemoryOrg, request: Request) -> Delivery:

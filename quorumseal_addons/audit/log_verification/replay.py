@@ -24,6 +24,7 @@ from quorumseal.rules.statement_notes import (
     DecisionNotes,
     Extension,
     KeyBlock,
+    Receipt,
     RequestNotes,
     Unreadable,
     attachments_of,
@@ -53,6 +54,7 @@ class AuditIndexKey(StrEnum):
     WAIVER = "audit waiver"
     LIFT = "audit lift"
     EXTENSION = "audit extension"
+    RECEIPT = "audit receipt"
 
 
 def signed_by(name_or_key: str) -> str:
@@ -201,6 +203,7 @@ def _index_keys_of(statement: Statement) -> list[AuditIndexKey]:
         AuditIndexKey.DECISION: isinstance(statement, Decision),
         AuditIndexKey.REJECTION: isinstance(statement, Rejection),
         AuditIndexKey.EXTENSION: isinstance(statement, Extension),
+        AuditIndexKey.RECEIPT: isinstance(statement, Receipt),
         AuditIndexKey.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
         AuditIndexKey.WAIVER: request is not None and bool(request.waivers),
         AuditIndexKey.LIFT: request is not None and bool(request.lifts),

@@ -6,13 +6,14 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal_addons.audit.log_verification.context import AuditContext
-from quorumseal_addons.audit.queries import exceptions_report as exceptions
 from quorumseal_addons.audit.queries import (
+    deliveries_report,
     keys_report,
     organization_report,
     releases_report,
     warnings_report,
 )
+from quorumseal_addons.audit.queries import exceptions_report as exceptions
 from quorumseal_addons.audit.queries.rows import AuditRow
 
 
@@ -30,7 +31,7 @@ class AuditQuery(Frozen, kw_only=False):
 
 
 _REQUEST: Final = "release action requester approvers key_kinds why"
-_RELEASE: Final = "release state action requester approvals key_kinds warnings waivers files why"
+_RELEASE: Final = "release state action requester approvals key_kinds warnings waivers files why deliveries"
 
 # fmt: off
 QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[AuditRow]]]]] = {
@@ -100,6 +101,11 @@ QUERIES: Final[dict[str, tuple[AuditQuery, Callable[[AuditContext], Iterator[Aud
         AuditQuery("Releases that were put on hold or revoked", "hold or revocation", "holds and revocations",
               f"{_REQUEST} until", "Holds and revocations"),
         exceptions.list_revocations,
+    ),
+    "deliveries": (
+        AuditQuery("What publishers reported about each target", "delivery report", "delivery reports",
+              "release target publisher outcome", "Revoked or held releases at targets"),
+        deliveries_report.list_deliveries,
     ),
     "lifts": (
         AuditQuery("Holds and revocations that were lifted", "lift", "lifts", f"{_REQUEST} lifted",

@@ -18,6 +18,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
 from quorumseal.rules.release_validity import validity_of
+from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.summary_line import Viewer, verdict_phrase
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -78,11 +79,12 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
     by_role = _approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
     key_kinds = key_kinds_text(main.key_kinds)
+    deliveries = tuple(map(delivery_line, record.deliveries))
     return AuditRow(
         at=release.at,
         mark=severity,
         says=f"{name} {status}",
-        details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds),
+        details=("; ".join([f"requested by {main.requester}", *approvals]), *key_kinds, *deliveries),
         cells={
             "release": name,
             "state": str(record.verdict.state),
@@ -94,6 +96,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "waivers": main.waivers,
             "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
             "why": main.reason,
+            "deliveries": tuple(f"{delivery.target}: {delivery.state}" for delivery in record.deliveries),
         },
     )
 

@@ -14,6 +14,8 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal_addons.dashboard.views.release_list import ReleaseRow, row_of, signers_of
@@ -70,6 +72,9 @@ def _exceptions(
     if not request.action.releases:
         verb = "Put on hold" if request.action is Action.HOLD else "Revoked"
         yield "Holds and revocations", Severity.WARNING, f"{verb} by {approvers}", reason
+    if request.action is Action.REVOKE:
+        for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
+            yield "Holds and revocations", Severity.CRITICAL, delivery_line(delivery), ()
     if warned := [approval for role in request.seats for approval in role.signed if approval.despite]:
         found = [shared.finding for shared in request.findings if shared.finding.is_warning]
         by_count: dict[int, list[str]] = {}

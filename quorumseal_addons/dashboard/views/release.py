@@ -11,6 +11,8 @@ from quorumseal.record.release_record import PendingAction, ReleaseRecord, Relea
 from quorumseal.record.request_summary import SharedFinding
 from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import WITNESSED, TimelineEvent
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.delivery_text import describe_delivery
 from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal.terminal.summary_line import Viewer, next_commands, request_line, verdict_line
 from quorumseal_addons.dashboard.views.release_list import badge_of, is_routine
@@ -51,6 +53,7 @@ class ReleaseView:
         self.warnings = [shared for shared in record.findings if shared.finding.is_warning]
         self.witnesses = list(map(witness_owner, record.witnesses))
         self.has_disclaimer = any(is_routine(shared.finding) for shared in self.findings)
+        self.deliveries = [(delivery, *describe_delivery(delivery)) for delivery in record.deliveries]
         self.events = record.timeline[-MAX_EVENTS:]
         self._found: set[SharedFinding] = {
             finding for request in record.requests for finding in request.findings
@@ -79,6 +82,8 @@ class ReleaseView:
             is_provisional = verdict.break_glass and verdict.state is ReleaseState.APPROVED
             more = "It bypassed the regular rule, and expires unless it receives the regular approvals."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
+        for delivery in record.deliveries_in(DeliveryState.NOT_WITHDRAWN):
+            yield Banner(Severity.CRITICAL, f"Users may still get this release from {delivery.target}.")
         for request in self.requests:
             if request.is_open and not request.action.releases:
                 yield Banner("stop", request_line(record, request, Viewer())[1])

@@ -16,6 +16,7 @@ from quorumseal.record.finding_types import Finding
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, ReleaseState, RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.terminal.delivery_text import delivery_summary
 
 
 class Badge(Frozen, kw_only=False):
@@ -40,6 +41,7 @@ _BREAK_GLASS: Final = Badge("glass", "Break-glass")
 _PENDING_ACTION_TEXTS: Final = {
     PendingAction.REPORT: "to submit the incident report",
     PendingAction.RATIFY: "to request ratification",
+    PendingAction.PUBLISH: "to publish it",
     PendingAction.ASK_AGAIN: "to request approval again",
     PendingAction.RESUME: "to resume the request",
     PendingAction.RERUN_JOB: "to rerun the CI job",
@@ -56,6 +58,7 @@ class ReleaseRow(Frozen):
     version: str
     first_request: str
     badge: Badge
+    delivery: str
     worst: Finding | None
     more_warnings: int
     signed: tuple[str, ...]
@@ -115,6 +118,7 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         version=record.version,
         first_request=record.requests[0].digest,
         badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
+        delivery=delivery_summary(record),
         worst=min(
             found, key=lambda finding: (is_routine(finding), finding.mark is Severity.CLAIM), default=None
         ),

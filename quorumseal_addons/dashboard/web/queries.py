@@ -20,11 +20,14 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import ceremonies_of, newest_releases
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.receipts import MAX_REQUEST_AGE, published_targets
 
 NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300
 """The maximum number of releases that one query returns."""
 _BREAK_GLASS_LOOKBACK: Final = timedelta(days=92)
+_MAX_DELIVERABLE: Final = 20
+"""How many of each product's newest releases are checked for a delivery that waits for ``publish``."""
 _MAX_BREAK_GLASS: Final = 20
 
 _Name: TypeAlias = tuple[str, str]
@@ -76,17 +79,24 @@ class LogSnapshot:
                 yield make_record(ceremonies, self.state, self.history, attachments, at=self.at)
 
     def waiting(self) -> Iterator[ReleaseRecord]:
-        """Yield the releases that have an open request, need a witness, or recently used break-glass."""
+        """Yield the releases that may be waiting for a decision, a witness, a report, or ``publish``."""
         emergencies = (
             stored.entry.ceremony or ""
             for product in self._products()
             for stored in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
             if self.at - stored.entry.at < _BREAK_GLASS_LOOKBACK
         )
+        deliverable = (
+            stored.entry.ceremony or ""
+            for product in self._products()
+            if published_targets(self.state.settings, product)
+            for stored in self.history.find(index_keys.released(product), newest=_MAX_DELIVERABLE)
+            if self.at - stored.entry.at < MAX_REQUEST_AGE
+        )
         unwitnessed = (commit.request for commit in self.state.cosignatures.commits)
         open_requests = (ceremony.request for ceremony in self.state.open_ceremonies.values())
         requested = ((request.product, request.version) for request in open_requests)
-        return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed))))
+        return self.records((*requested, *map(self._name_of, (*emergencies, *unwitnessed, *deliverable))))
 
     def first_month(self) -> Month:
         """Return the month in which the log was created."""

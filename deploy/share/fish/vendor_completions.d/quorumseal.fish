@@ -408,7 +408,7 @@ complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l status -r
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l to -rF -d 'the output directory, which must not exist yet'
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l allow-demo -d 'accept a demo release from quorumseal try'
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l json -d 'print the result as JSON'
-complete -c quorumseal -n '__quorumseal_after "audit query "' -a 'releases approvals people violations keys logs break-glass policies warnings disagreements waivers retries revocations lifts extensions missing signed sample'
+complete -c quorumseal -n '__quorumseal_after "audit query "' -a 'releases approvals people violations keys logs break-glass policies warnings disagreements waivers retries revocations deliveries lifts extensions missing signed sample'
 complete -c quorumseal -n '__quorumseal_after "audit query *"' -l csv -d 'print the results as CSV'
 complete -c quorumseal -n '__quorumseal_after "audit query *"' -l size -x -d 'sample size (default: 5)'
 complete -c quorumseal -n '__quorumseal_after "audit query *"' -l log -rF -d 'an audit pack, or a log export from fetch --log (default: your agent'"'"'s copy of the log)'

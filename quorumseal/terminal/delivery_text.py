@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes a release's deliveries, in the same words for screens, pages, notifications, and the audit.
+
+A receipt proves only what the publisher said, not what a registry serves. These texts therefore attribute
+each result to the publisher, and a delivery never gets the check mark that stands for a verified fact.
+"""
+
+from typing import Final
+
+from quorumseal.record.release_record import DeliveryRecord, ReleaseRecord
+from quorumseal.record.severity import Severity
+from quorumseal.rules.delivery import REASONS, DeliveryReason, DeliveryState
+from quorumseal.terminal.times import time_text
+
+# fmt: off
+_TEXTS: Final = {
+    DeliveryState.NOT_WITHDRAWN: (Severity.CRITICAL, "not withdrawn",
+                                  "{who} has not withdrawn it, so someone must remove it by hand"),
+    DeliveryState.WITHDRAWING: (Severity.WARNING, "withdrawal pending",
+                                "{who} has not reported a withdrawal yet"),
+    DeliveryState.REFUSED: (Severity.WARNING, "delivery refused",
+                            "{who} refused to deliver it, and reports that nothing changed"),
+    DeliveryState.NEEDS_PUBLISH: (Severity.WAITING, 'waiting for "publish"',
+                                  '{who} is waiting for "quorumseal publish", because {why}'),
+    DeliveryState.FAILED: (Severity.WARNING, "retrying delivery",
+                           "{who} will try again, because the last attempt did not succeed"),
+    DeliveryState.PAUSED: (Severity.FACT, "delivery paused", "{who} cannot deliver it now, because {why}"),
+    DeliveryState.PENDING: (Severity.WAITING, "delivery pending", "{who} will deliver it"),
+    DeliveryState.DELIVERING: (Severity.WAITING, "delivery pending", "{who} reports that it has started"),
+    DeliveryState.WITHDRAWN: (Severity.CLAIM, "reported withdrawn", "{who} reported its withdrawal on {at}"),
+    DeliveryState.DELIVERED: (Severity.CLAIM, "reported delivered", "{who} reported its delivery on {at}"),
+    DeliveryState.SKIPPED: (Severity.FACT, "", "{who} will not deliver it, because {why}"),
+}
+"""The severity, summary for lists, and description of each state, with the most urgent state first."""
+# fmt: on
+
+
+def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
+    """Return the severity of a delivery, and a clause such as ``publisher will deliver it``."""
+    severity, _, text = _TEXTS[delivery.state]
+    why = REASONS[delivery.reason][1] if delivery.reason else ""
+    text = text.format(who=delivery.publisher, why=why, at=time_text(delivery.at))
+    if delivery.reason is DeliveryReason.WITNESS:
+        text += " after a witness cosigns the log"
+    return Severity.WARNING if delivery.reason is DeliveryReason.ATTEMPTS else severity, text
+
+
+def delivery_line(delivery: DeliveryRecord) -> str:
+    """Return a line such as ``index (pypi:widget): publisher will deliver it.``."""
+    location = f" ({delivery.location})" if delivery.location else ""
+    return f"{delivery.target}{location}: {describe_delivery(delivery)[1]}."
+
+
+def delivery_summary(record: ReleaseRecord) -> str:
+    """Return a few words about a release's most urgent delivery, or an empty string if none is expected."""
+    states = {delivery.state for delivery in record.deliveries}
+    return next((summary for state, (_, summary, _) in _TEXTS.items() if state in states), "")

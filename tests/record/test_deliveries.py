@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the deliveries, timeline events, and next steps in a release record."""
+
+from quorumseal.record.release_record import NextStep, PendingAction
+from tests.harness.org_with_findings import OrgWithFindings
+from tests.rules.delivery_helpers import publish, report, with_targets
+
+
+def test_a_record_has_deliveries_only_after_the_approval() -> None:
+    org = OrgWithFindings(**with_targets(location="pypi:widget"))
+    request = org.submit_request()
+    assert org.record().deliveries == ()
+    org.approve(request)
+    org.cosign_checkpoint()
+    report(org, request, "started delivered")
+    assert [
+        (found.target, found.location, found.publisher, found.state) for found in org.record().deliveries
+    ] == [
+        ("index", "pypi:widget", "pub", "delivered"),
+        ("site", None, "deployer", "pending"),
+    ]
+    assert org.record().next == ()
+
+
+def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() -> None:
+    org = OrgWithFindings(**with_targets(manual=True))
+    request = org.release()
+    assert org.record().next == (NextStep(who=("alice", "bob", "carol", "dan"), do=PendingAction.PUBLISH),)
+    publish(org, request)
+    assert org.record().next == ()
+
+
+def test_the_timeline_has_go_aheads_and_results_but_not_the_start_of_each_attempt() -> None:
+    org = OrgWithFindings(**with_targets())
+    request = org.release()
+    before = len(org.record().timeline)
+    report(org, request, "started failed started refused")
+    publish(org, request)
+    report(org, request, "started delivered not-withdrawn withdrawn")
+    assert [f"{event.who} {event.what}" for event in org.record().timeline[before:]] == [
+        "pub reported a failed delivery to index",
+        "pub refused a delivery to index",
+        "bob asked the publisher to deliver the release",
+        "pub reported a delivery to index",
+        "pub did not withdraw the release from index",
+        "pub reported a withdrawal from index",
+    ]

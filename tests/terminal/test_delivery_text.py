@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how screens describe deliveries."""
+
+from textwrap import dedent
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.record.severity import Severity
+from quorumseal.rules.delivery import DeliveryState
+from quorumseal.terminal.delivery_text import describe_delivery
+from quorumseal.terminal.record_screen import draw_list, draw_next_steps
+from quorumseal.terminal.summary_line import Viewer, next_commands
+from tests.harness.org_with_findings import OrgWithFindings
+from tests.rules.delivery_helpers import report, with_targets
+from tests.terminal.test_record_screen import CAROL, drawn
+
+
+def test_the_screen_after_the_last_approval_says_who_will_deliver_where() -> None:
+    org = OrgWithFindings(**with_targets())
+    org.release()
+    assert drawn(lambda screen: draw_next_steps(screen, org.record(), CAROL)).strip() == dedent("""\
+        Deliveries
+          ○ index  pub will deliver it
+          ○ site   deployer will deliver it
+
+        To download the bundle:  quorumseal fetch widget@1.0
+        To check on the delivery:  quorumseal show widget@1.0""")
+
+
+def test_publish_is_suggested_only_to_people_who_may_run_it() -> None:
+    org = OrgWithFindings(**with_targets(manual=True))
+    org.release()
+    own, others = (
+        next_commands(org.record(), Viewer(name=name, options=" --home h")) for name in ("bob", "rita")
+    )
+    assert own == [("To deliver it now:", "quorumseal publish widget@1.0 --home h")]
+    assert [(label[:24], command) for label, command in others] == [
+        ("To deliver it, ask alice", "quorumseal publish widget@1.0")
+    ]
+
+
+@pytest.mark.parametrize("state", DeliveryState)
+def test_every_state_names_the_publisher_and_none_gets_a_check_mark(state: DeliveryState) -> None:
+    org = OrgWithFindings(**with_targets())
+    org.release()
+    severity, text = describe_delivery(replace(org.record().deliveries[0], state=state))
+    assert severity is not Severity.PROVED
+    assert text.startswith("pub ")
+
+
+def test_a_list_shows_the_most_urgent_delivery_of_each_release() -> None:
+    org = OrgWithFindings(**with_targets())
+    for version, outcome in (("1.0", "delivered"), ("1.1", "refused")):
+        request = org.release(version)
+        report(org, request, f"started {outcome}")
+        report(org, request, "started delivered", "deployer", "site")
+    records = [org.record("1.0"), org.record("1.1")]
+    assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
+        ✓ widget@1.0  approved; reported delivered
+        ! widget@1.1  approved; delivery refused
+        """)
