@@ -15,7 +15,7 @@ from quorumseal.terminal.times import time_text
 # fmt: off
 _TEXTS: Final = {
     DeliveryState.NOT_WITHDRAWN: (Severity.CRITICAL, "not withdrawn",
-                                  "{who} has not withdrawn it, so someone must remove it by hand"),
+                                  "{who} has not withdrawn it, so remove it by hand if it is still there"),
     DeliveryState.WITHDRAWING: (Severity.WARNING, "withdrawal pending",
                                 "{who} has not reported a withdrawal yet"),
     DeliveryState.REFUSED: (Severity.WARNING, "delivery refused",

@@ -179,7 +179,7 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
             commands += _commands_after_policy_change(step, viewer)
             continue
         if step.do is PendingAction.PUBLISH and viewer.name not in step.who:
-            label = f"To deliver it, ask {names_text(step.who, 'or', limit=3)} to run:"
+            label = f"To deliver it, ask {names_text(step.who, 'or', limit=4)} to run:"
             commands.append((label, f"quorumseal publish {release}"))
             continue
         if _needs_others_to_stop_release(step, record, viewer):

@@ -8,6 +8,7 @@ from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
 from signer_agent.service.run_command import ActivityReporter
 from tests.harness.agents import AgentFactory
+from tests.rules.delivery_helpers import report, with_targets
 
 
 def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
@@ -35,6 +36,16 @@ def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: Ag
     assert ("its bundle is ready" in look(), watch.waiting) == (True, [])
     laptops.link.is_down = True
     assert laptops.open("dan").attachments([reason.digest])
+
+
+def test_receipts_do_not_repeat_the_status_of_a_release(laptops: AgentFactory) -> None:
+    laptops.org.change(**with_targets())
+    _, look = watching(laptops.open("dan"))
+    look()
+    request = laptops.org.release()
+    assert "widget 1.0 is approved" in look()
+    report(laptops.org, request, "started")
+    assert "is approved" not in look()
 
 
 def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFactory) -> None:
