@@ -5,39 +5,27 @@ from pathlib import Path
 from typing import Any
 
 from quorumseal.addon_api.image_lookup import ImageQuery
-from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.image_file_split import images_in
-from quorumseal.rules.policy_settings import Target
 from quorumseal_addons.images.lookup_worker import describe_all
 from quorumseal_addons.images.referrers import push_attachment
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 from signer_agent.home.home import trust_text
 from tests.harness.documents import MINUTE
 from tests.harness.grpc_org import now
-from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
+from tests.harness.in_memory_org import InMemoryOrg
 from tests.images.fake_registry import FakeRegistry
 from tests.images.small_image import small_image
 
-STAGING = "staging/candidates"
-
 
 class ImageHarness:
-    """Releases images in a fake registry. The policy has a target from ``STAGING`` to ``widget``."""
+    """Releases images in a fake registry. The harness's directory contains the consumer's trust file."""
 
     def __init__(self, registry: FakeRegistry, directory: Path) -> None:
         self.registry, self.directory = registry, directory
-        self.target = Target(
-            name="widget-image",
-            product="widget",
-            files=(),
-            staging=f"{registry.host}/{STAGING}",
-            location=f"oci:{registry.host}/widget",
-        )
-        notes = replace(SETTINGS, targets=(self.target,)).to_json()
-        self.org = InMemoryOrg(at=now() - 60 * MINUTE, notes=notes)
+        self.org = InMemoryOrg(at=now() - 60 * MINUTE)
         self.releases: dict[str, Request] = {}
         (directory / "trust.json").write_text(trust_text(self.org.trust))
 

@@ -15,17 +15,21 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.image_file_split import digest_text
+from quorumseal.rules.policy_settings import Target
 from quorumseal_addons.images import target
 from quorumseal_addons.images.referrers import fetch_attachments, push_attachment
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 from quorumseal_addons.release_key.signatures import files_of, messages_of
+from tests.harness.in_memory_org import SETTINGS
 from tests.harness.keys import secret
 from tests.images.fake_registry import Reply, small_registry
-from tests.images.harness import STAGING, ImageHarness
+from tests.images.harness import ImageHarness
 from tests.images.small_image import small_image
 from tests.release_key.harness import listing
 
 pytestmark = pytest.mark.slow
+
+STAGING = "staging/candidates"
 
 
 class Publisher:
@@ -36,6 +40,9 @@ class Publisher:
     ) -> None:
         self.site, self.registry, self.error = site, site.registry, ""
         self._monkeypatch, self._capsys = monkeypatch, capsys
+        staging, location = f"{self.registry.host}/{STAGING}", f"oci:{self.registry.host}/widget"
+        image_target = Target(name="image", product="widget", files=(), staging=staging, location=location)
+        site.change_policy(notes=replace(SETTINGS, targets=(image_target,)).to_json())
 
     def release(self, version: str = "1.0", action: Action = Action.RELEASE) -> Request:
         return self.site.commit(version, self.site.push("candidate", version, STAGING), action)
@@ -155,14 +162,24 @@ def test_the_tag_comes_from_the_version_and_never_from_the_requester(publisher: 
     ],
 )
 def test_a_requester_cannot_direct_the_publisher_to_another_host_or_repository(
-    publisher: Publisher, address: str
+    publisher: Publisher, address: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """An honest coordinator refuses these requests, so this one skips that check."""
+    monkeypatch.setattr("quorumseal.rules.admission.check_target_files", lambda *_: None)
     artifacts = publisher.site.push("1", name=STAGING)
     with small_registry() as other:
         uri = "oci://" + address.format(host=publisher.registry.host, other=other.host, staging=STAGING)
         publisher.site.commit("1.0", tuple(replace(artifact, uri=uri) for artifact in artifacts))
         assert publisher.run() == 65
         assert (publisher.registry.heard, other.heard) == ([], [])
+
+
+def test_a_further_image_from_another_host_is_neither_read_nor_delivered(publisher: Publisher) -> None:
+    with small_registry() as other:
+        extra = replace(publisher.site.push("1", name="extra")[0], uri=f"oci://{other.host}/extra:1")
+        publisher.site.commit("1.0", (extra, *publisher.site.push("1.0", name=STAGING)))
+        assert (publisher.run(), other.heard) == (0, [])
+    assert digest_text(extra) not in publisher.manifests
 
 
 def test_the_policy_and_the_command_must_name_the_same_destination(publisher: Publisher) -> None:
