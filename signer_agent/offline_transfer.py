@@ -16,8 +16,7 @@ from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.state_machine import is_logged
-from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_checks import is_logged, read_statement
 from quorumseal.rules.statement_notes import attachments_of, request_notes, require_readable
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import (

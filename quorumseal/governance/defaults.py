@@ -6,12 +6,12 @@ from datetime import timedelta
 from typing import Final
 
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.satisfiability import indispensable_approvers
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
-from quorumseal.rules.policy_settings import PUBLISHERS, PolicySettings
+from quorumseal.rules.policy_settings import EVERYONE, PUBLISHERS, PolicySettings
 
 DEFAULT_TEMPORARY_DURATION: Final = timedelta(days=3)
 """The default duration of a break-glass release or a hold."""

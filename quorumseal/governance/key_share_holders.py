@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from quorumseal.errors import BadSignatureError
 from quorumseal.frozen import replace
-from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.governance.report_types import PolicyNotice, invalid, notice, unsafe
 from quorumseal.governance.satisfiability import rules_for
 from quorumseal.kernel.policy import Action, Policy
@@ -19,6 +18,7 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
 from quorumseal.rules.policy_settings import (
+    EVERYONE,
     AgentKey,
     agent_keys_of,
     has_readable_settings,

@@ -9,10 +9,8 @@ from quorumseal.frozen import Frozen, field, replace
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
-from quorumseal.rules.policy_settings import PolicySettings, require_settings
+from quorumseal.rules.policy_settings import EVERYONE, PolicySettings, require_settings
 
-EVERYONE: Final = "everyone"
-"""The implicit role that every person has. Machine signers do not have it."""
 ANYBODY: Final = "anybody"
 """A forbidden role name, because readers would mistake it for ``EVERYONE``."""
 

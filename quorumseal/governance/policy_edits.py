@@ -16,7 +16,7 @@ from typing import Final
 from quorumseal.frozen import Frozen, field, replace
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.governance.key_and_release_history import RELEASE_KEY, PolicyContext, reuses_second_key
-from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_checks import check_confirmed_keys
 from quorumseal.governance.report_types import PolicyError, invalid
@@ -24,7 +24,7 @@ from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.rules.key_blocks import listed_keys
-from quorumseal.rules.policy_settings import KeyShareHolders
+from quorumseal.rules.policy_settings import EVERYONE, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.rules.statement_notes import require_readable
 

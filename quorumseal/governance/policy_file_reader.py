@@ -14,7 +14,7 @@ from quorumseal.governance.defaults import (
     suggest_administrators,
     suggest_root_threshold,
 )
-from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.report_types import invalid
 from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
 from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
@@ -26,7 +26,7 @@ from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue
 from quorumseal.proofs.strict_json.values import check_digest, check_name, truncate_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_duration
-from quorumseal.rules.policy_settings import PolicySettings, Target
+from quorumseal.rules.policy_settings import EVERYONE, PolicySettings, Target
 from quorumseal.toml_settings import parse_toml
 
 MAX_POLICY_FILE_BYTES: Final = 1 << 20

@@ -13,12 +13,12 @@ from collections import Counter
 from collections.abc import Iterable, Set
 from zoneinfo import ZoneInfo
 
-from quorumseal.governance.policy_config import ANYBODY, EVERYONE, PolicyConfig
+from quorumseal.governance.policy_config import ANYBODY, PolicyConfig
 from quorumseal.governance.report_types import invalid, unworkable
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer
-from quorumseal.rules.policy_settings import PUBLISHERS
+from quorumseal.rules.policy_settings import EVERYONE, PUBLISHERS
 
 
 def can_reach_quorum(rule: Rule, signers: Iterable[Signer]) -> bool:

@@ -10,7 +10,7 @@ from string import Formatter
 from typing import Any, Final
 
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import EVERYONE, SignerThreshold, administrators_of
+from quorumseal.governance.policy_config import SignerThreshold, administrators_of
 from quorumseal.governance.report_types import PolicyFact
 from quorumseal.kernel.policy import Action, LogConfig, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import RoleRequirement
@@ -19,6 +19,7 @@ from quorumseal.rules.calendar import BusinessCalendar, BusinessDuration
 from quorumseal.rules.confirmations import PendingConfirmation
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import (
+    EVERYONE,
     CiAccount,
     KeyShareHolders,
     SourceRepository,
@@ -231,16 +232,6 @@ def target_text(target: Target) -> str:
     when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
     emergencies = " This includes break-glass releases." if target.break_glass else ""
     return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}"
-
-
-def destinations_text(targets: Iterable[Target]) -> str:
-    """Return a phrase such as "production and widget-pypi (pypi:widget)", for an approval prompt."""
-    return all_of(
-        target.name
-        + (f" ({target.location})" if target.location else "")
-        + (' after "quorumseal publish"' if target.manual else "")
-        for target in targets
-    )
 
 
 def unconfirmed_texts(pending: PendingConfirmation) -> tuple[str, str]:

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Set
 from typing import TypeAlias
 
 from quorumseal.governance.key_and_release_history import Owners
-from quorumseal.governance.policy_config import EVERYONE, offline_keys_of, witnesses_of
+from quorumseal.governance.policy_config import offline_keys_of, witnesses_of
 from quorumseal.governance.policy_warnings import irreplaceable_administrators
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.policy_text import formatting
 from quorumseal.policy_text.formatting import all_of, ci_text, key_text, rule_text, span_text
-from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of
+from quorumseal.rules.policy_settings import EVERYONE, PolicySettings, agent_keys_of, settings_of
 from quorumseal.rules.statement_notes import Unreadable
 from quorumseal.terminal.formatting import count_text
 

@@ -20,7 +20,7 @@ from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import read_json
-from quorumseal.proofs.strict_json.values import check_digest
+from quorumseal.proofs.strict_json.values import check_digest, digest_of
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statement_notes import (
@@ -104,3 +104,11 @@ def check_statement(
 def check_new(statement: Statement, history: LogHistory) -> None:
     """Raise ``statement.repeated`` if the statement has already taken effect in the log."""
     require(not history.find(index_keys.statement(statement.digest)), "statement.repeated")
+
+
+def is_logged(envelope: Envelope, history: LogHistory) -> bool:
+    """Return whether the log contains this statement in a place where it takes effect.
+
+    For example, a decision counts as logged only if it is in the ceremony of the request that it answers.
+    """
+    return bool(history.find(index_keys.statement(digest_of(envelope.payload))))

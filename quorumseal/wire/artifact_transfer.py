@@ -15,7 +15,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.system.files import open_regular_file
 from quorumseal.terminal.screen import Progress, no_progress, progress_meter
@@ -61,6 +60,8 @@ def upload_release(client: Transport, request: str, files: Mapping[bytes, str]) 
                 client, request, sha256, path, progress_meter(f"Uploading file {number} of {len(files)}")
             )
     except QuorumsealError as error:
+        from quorumseal.error_messages import explain_to_member
+
         explained = explain_to_member(error)
         explained.lead = "The request is in the log, but its upload is incomplete"
         explained.warnings = ("To resume the upload, run the same command again.",)

@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action
 from quorumseal.record.release_record import PendingAction, ReleaseRecord, RequestRecord
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.pending_approvers import approvers_to_notify, find_passkey_link
+from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.rules.statement_notes import Reminder
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.summary_line import Viewer, missing_text, request_line

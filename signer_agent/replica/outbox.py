@@ -28,8 +28,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.state_machine import is_logged
-from quorumseal.rules.statement_checks import read_statement
+from quorumseal.rules.statement_checks import is_logged, read_statement
 from quorumseal.rules.statement_notes import attachments_of
 from quorumseal.wire.transport import Transport
 from signer_agent.replica.attachments import find_attachments, store_attachments

@@ -32,7 +32,7 @@ from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_lookup import all_logs, all_policies, load_policy
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.proposals import build_signed_policy
-from quorumseal.rules.state_machine import is_logged
+from quorumseal.rules.statement_checks import is_logged
 from quorumseal.rules.statement_notes import Extension, KeyBlock, Reminder, Unreadable
 from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
 from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log

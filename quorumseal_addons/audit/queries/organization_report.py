@@ -6,7 +6,6 @@ from datetime import datetime
 from itertools import pairwise
 
 from quorumseal.frozen import Frozen
-from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.witness_checks import PolicyEntryBody
@@ -14,6 +13,7 @@ from quorumseal.policy_text.changes import change_text
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.policy_lookup import LoggedPolicy, all_logs, is_planned_log
+from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.times import day_text
 from quorumseal_addons.audit.log_verification.context import AuditContext

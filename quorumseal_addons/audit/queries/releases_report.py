@@ -8,7 +8,6 @@ from heapq import nsmallest
 
 from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.record.key_kinds import KeyKind
@@ -17,6 +16,7 @@ from quorumseal.record.request_summary import RequestRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import EndReason, release_name
+from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal.rules.release_validity import validity_of
 from quorumseal.terminal.delivery_text import delivery_line
 from quorumseal.terminal.formatting import names_text

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.governance.key_and_release_history import owners_in
-from quorumseal.governance.policy_config import EVERYONE, witness_owner
+from quorumseal.governance.policy_config import witness_owner
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.policy_text.changes import change_text
 from quorumseal.policy_text.formatting import all_of, key_text, rule_text
@@ -16,6 +16,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies
+from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote
 
 MAX_CHANGES: Final = 50
