@@ -35,8 +35,7 @@ class DirectoryStore:
 
     def put(self, digest: bytes, path: Path) -> None:
         self._directory.mkdir(mode=0o700, exist_ok=True)
-        with path.open("r+b") as file:
-            os.fsync(file.fileno())
+        # There is no fsync. If a power failure damages the file, readers notice, and an upload repairs it.
         path.replace(self._directory / digest.hex())
 
     def read(self, digest: bytes, offset: int, length: int) -> ArtifactChunk | None:

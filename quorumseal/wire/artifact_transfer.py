@@ -12,6 +12,7 @@ import hashlib
 import os
 import shutil
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -24,6 +25,11 @@ CHUNK_BYTES: Final = 4 << 20
 MAX_FILE_BYTES: Final = 4 << 30
 _MAX_SETBACKS: Final = 3
 """How often an upload may have to continue at an unexpected offset, as it does after a failover."""
+
+# Freeing one large block raises glibc's dynamic trim threshold (see mallopt(3)). Otherwise, the buffers of
+# every chunk are returned to the kernel and faulted in again, which costs a third of a transfer's CPU time.
+# The block is never touched, so it uses no memory.
+bytes(4 * CHUNK_BYTES)
 
 
 def upload_artifact(
@@ -98,15 +104,20 @@ def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Pro
     digest = hashlib.file_digest(file, "sha256")  # type: ignore[arg-type]
     done = file.tell()
     limit = min(MAX_FILE_BYTES, done + shutil.disk_usage(file.name).free * 3 // 4)
-    while digest.digest() != sha256:
-        chunk = client.get_artifact(sha256, done)
-        require(chunk.size <= MAX_FILE_BYTES, "coordinator.answer")
-        require(chunk.size <= limit, "storage.no_space")
-        if done >= chunk.size:
-            file.truncate(0)
-            return False
-        require(len(chunk.data) == min(CHUNK_BYTES, chunk.size - done), "coordinator.answer")
-        done += file.write(chunk.data)
-        digest.update(chunk.data)
-        progress(done, chunk.size)
+    with ThreadPoolExecutor(1) as network:
+        following = None
+        while digest.digest() != sha256:
+            chunk = following.result() if following else client.get_artifact(sha256, done)
+            require(chunk.size <= MAX_FILE_BYTES, "coordinator.answer")
+            require(chunk.size <= limit, "storage.no_space")
+            if done >= chunk.size:
+                file.truncate(0)
+                return False
+            require(len(chunk.data) == min(CHUNK_BYTES, chunk.size - done), "coordinator.answer")
+            done += len(chunk.data)
+            # The next chunk arrives while this one is written and hashed.
+            following = network.submit(client.get_artifact, sha256, done) if done < chunk.size else None
+            file.write(chunk.data)
+            digest.update(chunk.data)
+            progress(done, chunk.size)
     return True

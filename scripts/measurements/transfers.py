@@ -50,8 +50,10 @@ with Agent(AgentHome.find(home)) as agent:
 def main() -> None:
     parser = ArgumentParser(prog="scripts/measure transfers", description=__doc__)
     parser.add_argument("--smallest", action="store_true", help="use tiny inputs, to check that this runs")
-    is_smallest = parser.parse_args().smallest
-    mib, rounds = (1, 1) if is_smallest else (1024, 3)
+    parser.add_argument("--deep", action="store_true", help="run three rounds instead of one")
+    arguments = parser.parse_args()
+    is_smallest, rounds = arguments.smallest, 3 if arguments.deep else 1
+    mib = 1 if is_smallest else 1024
     print(f"Load average at the start: {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores")
     with TemporaryDirectory() as scratch, open_process_org(Path(scratch)) as org:
         org.create_organization()

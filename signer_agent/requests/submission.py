@@ -143,7 +143,7 @@ def _finish(context: CommandContext, params: RequestParams, request: Request, re
     """Upload the files and show the result. The upload comes last, so that it cannot block a signature."""
     if params.uploads:
         upload_release(context.agent.transport, request.digest, params.uploads)
-        result += f" The coordinator has its {count_text(len(params.uploads), 'file')}."
+        result += " The upload is complete."
     targets = plain(publication_targets(context.agent, request))
     return context.finish(params.release, result, {"request": request.digest, "targets": targets})
 

@@ -26,9 +26,9 @@ def request_elsewhere(people: CliOrg) -> None:
 
 @pytest.mark.parametrize("line", [REQUEST, f"break-glass widget@1.0 {ARTIFACT} --reason Down. --yes"])
 def test_a_request_uploads_its_files_unless_told_not_to(people: CliOrg, line: str) -> None:
-    assert "The coordinator has" not in people.run("rita", f"{line} --no-upload").text
+    assert "The upload is complete" not in people.run("rita", f"{line} --no-upload").text
     assert "upload" not in people.link.calls
-    assert "The coordinator has its 1 file" in people.run("rita", line).text
+    assert "The upload is complete" in people.run("rita", line).text
     assert people.link.artifacts == {DIGEST: GOOD}
     assert len(people.ceremony_states()) == 1
 
