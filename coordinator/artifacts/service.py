@@ -42,6 +42,10 @@ MAX_NOTIFICATION_DELAY: Final = timedelta(minutes=30)
 _SWEEP_SECONDS: Final = 10.0
 _log = logging.getLogger(__name__)
 
+# Freeing one large block raises glibc's dynamic trim threshold (see mallopt(3)). Otherwise, the buffers of
+# every chunk are returned to the kernel and faulted in again, which dominates the cost of serving a download.
+bytes(4 * CHUNK_BYTES)
+
 
 class ArtifactSettings(Frozen):
     """The ``[artifacts]`` table of ``coordinator.toml``."""

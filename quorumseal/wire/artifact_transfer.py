@@ -26,11 +26,6 @@ MAX_FILE_BYTES: Final = 4 << 30
 _MAX_SETBACKS: Final = 3
 """How often an upload may have to continue at an unexpected offset, as it does after a failover."""
 
-# Freeing one large block raises glibc's dynamic trim threshold (see mallopt(3)). Otherwise, the buffers of
-# every chunk are returned to the kernel and faulted in again, which costs a third of a transfer's CPU time.
-# The block is never touched, so it uses no memory.
-bytes(4 * CHUNK_BYTES)
-
 
 def upload_artifact(
     client: Transport, request: str, sha256: bytes, path: str, progress: Progress = no_progress

@@ -22,7 +22,7 @@ from quorumseal.rules.calendar import Duration
 from quorumseal.rules.image_file_split import files_in, images_in
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.statement_notes import request_notes, require_readable
-from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.record_screen import draw_findings
 from quorumseal.terminal.screen import Screen

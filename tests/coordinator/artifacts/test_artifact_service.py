@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 from hashlib import sha256
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -76,7 +77,7 @@ def bytes_on_disk(org: GrpcOrg) -> int:
     return sum(path.stat().st_size for path in org.artifact_directory.rglob("*") if path.is_file())
 
 
-def restart(org: GrpcOrg, **changes: int) -> None:
+def restart(org: GrpcOrg, **changes: Any) -> None:
     """Replace the service with one that knows only the log and the disk."""
     org.artifacts = ArtifactService(org.writer, replace(org.artifacts._settings, **changes))
     org.api._servicer._artifacts = org.artifacts
