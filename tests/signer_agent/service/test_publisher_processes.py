@@ -163,6 +163,7 @@ def test_publish_warns_after_a_key_rotation_and_then_delivers(org: ProcessOrg) -
     wait_until(lambda: team.states("1.0") == {"1.0": "delivered"})
 
 
+@pytest.mark.timeout(3600)
 def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     org: ProcessOrg, count: Callable[..., int]
 ) -> None:
@@ -171,33 +172,38 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
     choices, valid, revoked, kills = random.Random(seed), list[str](), list[str](), Counter[str]()
     print(f"seed {seed}")  # noqa: T201 - pytest shows this after a failure
     org.release("0.1", approvers="bob")  # This release never gets its second approval.
-    for number in range(count(4, deep=50)):
-        version, victim = f"1.{number}", choices.choice(["publisher", "coordinator"])
-        if number % 10 == 2:
+
+    def revoke_one() -> None:
+        revoked.append(valid.pop(choices.choice([-1, choices.randrange(1, len(valid))])))
+        team.revoke(revoked[-1])
+
+    def kill(moment: str, max_delay: float) -> None:
+        victim = choices.choice(["publisher", "coordinator"])
+        time.sleep(choices.uniform(0, max_delay))
+        kills[f"{victim} {moment}"] += 1
+        team.restart(victim)
+
+    for number in range(count(2, deep=10)):  # Each release gets five kills.
+        version = f"1.{number}"
+        if number == 0:  # This release is never revoked, and must end up waiting for ``publish``.
             (team.registry / "down" / version).touch()
         org.release(version, approvers="bob")
         team.allow(version)
         valid.append(version)
         approval = org.spawn("carol", f"approve widget@{version} --yes")
-        moment = choices.choice(["approving", "approved", "uploading", "uploading", "revoked"])
-        if moment != "approving":
-            approval.wait()
-        if moment in ("uploading", "revoked"):
-            with suppress(TimeoutError):
-                wait_until((team.registry / "started" / version).exists, 30)
-
-        def revoke_one() -> None:
-            revoked.append(valid.pop(choices.choice([-1, choices.randrange(len(valid))])))
-            team.revoke(revoked[-1])
-
-        if moment == "revoked":
-            revoke_one()
-        time.sleep(choices.uniform(0, 0.5))
-        revokes_meanwhile = victim == "publisher" and moment in ("approved", "uploading") and number % 2
-        team.restart(victim, revoke_one if revokes_meanwhile else lambda: None)
-        kills[f"{victim} {moment}"] += 1
+        kill("while approving", 2)
         if org.finish(approval, exit_code=None).exit:
             org.run("carol", f"approve widget@{version} --yes", exit_code=None)
+        kill("after approving", 2)
+        with suppress(TimeoutError):
+            wait_until((team.registry / "started" / version).exists, 10)
+        kill("around the upload", 0.5)
+        kill("while recovering", 2)
+        if number % 4 == 1:
+            revoke_one()
+        elif number % 4 == 3:
+            team.restart("publisher", revoke_one)
+        kill("after a revocation" if number % 2 else "while recovering", 0.5)
 
     wait_until(lambda: team.is_idle(*valid, *revoked))
     for _ in range(2):
@@ -205,13 +211,15 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
         wait_until(lambda: team.is_idle(*valid, *revoked))
     states = team.states(*valid, *revoked)
     print(dict(kills), dict(Counter(map(str, states.values()))))  # noqa: T201 - pytest shows this after a failure
-    assert states.keys() == {*valid, *revoked}
+    assert (states.keys(), states["1.0"]) == ({*valid, *revoked}, "needs-publish")
     assert {states[version] for version in valid} <= {"delivered", "needs-publish"}
     assert {states[version] for version in revoked} <= {"withdrawn", "skipped"}
     for file in (team.registry / "down").iterdir():
         file.unlink()
     for version in valid:
         if states[version] == "needs-publish":
+            shown = org.run("bob", f"show widget@{version}", exit_code=None).text
+            assert f"quorumseal publish widget@{version}" in shown
             org.run("bob", f"publish widget@{version} --yes")
     wait_until(lambda: {*team.states(*valid).values()} <= {"delivered"})
     assert team.served() == {version: f"widget {version}\n" for version in valid}
