@@ -40,7 +40,7 @@ without_keys = {without_keys}
 # Keys that replace an administrator's everyday keys for signing policy changes.
 # To create a key and its line for this table, run "quorumseal key offline".
 {offline_keys}
-# Before a bundle is published, this many agents must verify and cosign the log.
+# Before a release is valid, this many agents must verify and cosign the log.
 # If "members" is omitted, the agent of every person is a witness.
 [witnesses]
 {witnesses}

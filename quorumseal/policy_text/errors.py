@@ -40,7 +40,7 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "too_few_administrators": ("The [root] threshold is {threshold}, but only {count} of the administrators "
         "would have keys, so the policy could never change again", _LOWER),
     "too_few_witnesses": ("The [witnesses] threshold is {threshold}, but only {count} of the witnesses would "
-        "have keys, so no bundle could be published", _LOWER),
+        "have keys, so no release could become valid", _LOWER),
     "no_release_rule": ("The policy has no release rule", 'Add a [[rule]] with action = "release".'),
     "no_requester": ("No one could request {rule:request}", "Add a role to the rule's requesters."),
     "too_few_approvers": ("Too few signers could approve {rule:request}, as each signer counts only once",

@@ -52,7 +52,7 @@ def describe_settings(root: Root, policy: Policy) -> Iterator[Line]:
     if witnesses.threshold != 1:
         agents = f"the agents of {formatting.threshold_text(witnesses)}"
     purpose = "This prevents the coordinator from rewriting the log unnoticed."
-    yield "Witnesses", f"Before a bundle is published, {agents} must verify and cosign the log. {purpose}"
+    yield "Witnesses", f"Before a release is valid, {agents} must verify and cosign the log. {purpose}"
     yield "Administrators", f"Every part of this policy can be changed by {formatting.root_text(root)}."
     if offline := offline_keys_of(root, policy):
         yield "Offline keys", f"The everyday keys of {all_of(offline)} cannot sign policy changes."

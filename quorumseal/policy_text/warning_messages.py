@@ -27,7 +27,7 @@ NOTICE_TEMPLATES: Final = {
     "break_glass_no_easier": "A break-glass release requires approval from {approvals:people}, so it "
     "involves no fewer people than a regular release.",
     "break_glass_by_one_role": "A single role can approve a break-glass release of {products:products}.",
-    "every_witness_required": "No bundle can be published while the agent of {names:or} is offline.",
+    "every_witness_required": "No release can become valid while the agent of {names:or} is offline.",
     # The kinds of key that a quorum depends on.
     "all_keys_classical": "No signer has a hybrid key, so no release is post-quantum. To change that, each "
     'signer runs "quorumseal key rotate".',

@@ -121,7 +121,7 @@ ALL_FIVE = '"carol", "dan", "rita"]\nthreshold = 2'
         (
             "[root]",
             '[witnesses]\nmembers = ["ci"]\n[root]',
-            "No bundle can be published while the agent of ci is offline",
+            "No release can become valid while the agent of ci is offline",
         ),
         ("\norg", "expires = 2027-03-01\norg", "Nothing can be released from 1 Mar 2027 on"),
     ],
@@ -152,7 +152,7 @@ def test_a_policy_is_described_whole() -> None:
         "incident report within 3 days."
     )
     witnesses = (
-        "Before a bundle is published, the agent of alice, bob, carol, dan, or rita must verify and cosign "
+        "Before a release is valid, the agent of alice, bob, carol, dan, or rita must verify and cosign "
         "the log. This prevents the coordinator from rewriting the log unnoticed."
     )
     assert describe_policy(root, policy, with_keys=False) == [

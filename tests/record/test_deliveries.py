@@ -2,6 +2,7 @@
 """Tests the deliveries, timeline events, and next steps in a release record."""
 
 from quorumseal.record.release_record import NextStep, PendingAction
+from quorumseal.rules.delivery import DeliveryState
 from tests.harness.org_with_findings import OrgWithFindings
 from tests.rules.delivery_helpers import publish, report, with_targets
 
@@ -19,6 +20,7 @@ def test_a_record_has_deliveries_only_after_the_approval() -> None:
         ("index", "pypi:widget", "pub", "delivered"),
         ("site", None, "deployer", "pending"),
     ]
+    assert [found.target for found in org.record().deliveries_in(DeliveryState.PENDING)] == ["site"]
     assert org.record().next == ()
 
 
