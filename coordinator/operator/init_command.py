@@ -53,8 +53,8 @@ To release from CI to a registry, replace --address with options like these:
     --url https://releases.acme.example --publisher pypi:widget \\
     --job github.com/acme/widget=456789 --account alice=583231
 
-Each ID is the number by which GitHub or GitLab identifies the repository or the
-account. Repeat --account for each person who may push release tags. A
+Each ID is the number by which GitHub or GitLab identifies the repository or
+the account. Repeat --account for each person who may push release tags. A
 repository that is not on github.com is assumed to be on GitLab."""
 _WITH_STATUS_URL: Final = (
     "Trust files will check for revocations at {url}. While that server is down, your users' "

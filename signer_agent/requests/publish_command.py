@@ -36,7 +36,7 @@ _FORMER_QUORUM: Final = "former-quorum"
 class Options(AgentOptions, ReleaseArgument, YesOption):
     """The options of ``quorumseal publish``."""
 
-    files: tuple[str, ...]
+    files: list[str]
     accept_warnings: str | None
 
 
