@@ -47,6 +47,28 @@ def unavailable(name: str) -> Baseline:
     return baseline_of(LocalFile(name=name, sha256="0" * 64))
 
 
+@pytest.mark.parametrize(
+    ("backend", "settings", "other_file", "codes"),
+    [
+        ("hatchling.build", "", "README.md", set()),
+        ("setuptools.build_meta", "", "README.md", set()),
+        ("flit_core.buildapi", "", "README.md", set()),
+        ("spy.build", "", "README.md", {"plug-in"}),
+        ("hatchling.build", "", "hatch.toml", {"plug-in"}),
+        ("hatchling.build", '[tool.hatch.version]\nsource = "code"', "README.md", {"plug-in"}),
+        ("flit_core.buildapi", '[project]\ndynamic = ["version"]', "README.md", {"plug-in"}),
+        ("hatchling.build", 'backend-path = ["."]', "README.md", {"install-script"}),
+    ],
+)
+def test_only_a_common_build_backend_without_settings_causes_no_warning(
+    tmp_path: Path, backend: str, settings: str, other_file: str, codes: set[str]
+) -> None:
+    project = f'[build-system]\nbuild-backend = "{backend}"\n{settings}'
+    files = {"PKG-INFO": "Name: widget\n", "pyproject.toml": project, other_file: ""}
+    archive = tgz(*(entry(f"widget-1.1/{name}", text) for name, text in files.items()))
+    assert codes_of(sample(local(tmp_path, "widget-1.1.tar.gz", archive), is_first=True)) == codes
+
+
 def test_a_first_release_has_no_warning_about_its_own_parts(tmp_path: Path) -> None:
     files = local(tmp_path, WHEEL_NAME, zipped(WHEEL)), npm_package(tmp_path, dependencies={"ms": "^2"})
     inputs = sample(*files, is_first=True)

@@ -22,6 +22,10 @@ _source_install_hook: Final = partial(ExecutionHook, when=_FROM_SOURCE, is_insta
 _BUILD_HOOK: Final = re.compile(
     r"tool\.(?:setuptools\.cmdclass|hatch\..*hooks\.custom|pdm\.build\.custom-hook|poetry\.build)"
 )
+_PLAIN_BACKEND: Final = re.compile(
+    r"build-backend = (?:setuptools\.build_meta|hatchling\.build|flit_core\.buildapi)"
+)
+"""Matches build settings that only select a backend which runs none of the package's code by default."""
 _MAX_HOOK_DEPTH: Final = 7
 _MAX_PLACE_CHARS: Final = 100
 _SETTINGS_HOOK: Final = re.compile(
@@ -60,7 +64,9 @@ def find_execution_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
         script = "\n".join(sorted(filter(None, map("".join, _RISKY.findall(source)))))
         yield _source_install_hook(place="setup.py", script=script)
     yield from _find_build_hooks(inventory)
-    if settings := "\n".join(_list_build_settings(inventory)):
+    settings = "\n".join(_list_build_settings(inventory))
+    # Hatch also reads hatch.toml, where an attacker could declare a hook that pyproject.toml does not show.
+    if settings and (not _PLAIN_BACKEND.fullmatch(settings) or "hatch.toml" in inventory.files):
         yield _source_install_hook(place="build settings", script=settings, is_on_request=True)
     for group, name, target in _entry_points(inventory):
         if group not in ("console_scripts", "gui_scripts"):
