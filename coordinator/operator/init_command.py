@@ -56,6 +56,10 @@ To release from CI to a registry, replace --address with options like these:
 Each ID is the number by which GitHub or GitLab identifies the repository or
 the account. Repeat --account for each person who may push release tags. A
 repository that is not on github.com is assumed to be on GitLab."""
+_SET_SOURCE: Final = (
+    "Before you commit the workflow, set its SOURCE to your own copy of the Quorumseal repository. "
+    "Quorumseal is not on PyPI yet, so a package with that name could be anyone's."
+)
 _WITH_STATUS_URL: Final = (
     "Trust files will check for revocations at {url}. While that server is down, your users' "
     '"quorumseal verify" can fail unless they add --offline.'
@@ -182,7 +186,8 @@ def _draw(
     dependency = _WITH_STATUS_URL if policy.status_url else _WITHOUT_STATUS_URL
     screen.say(Severity.FACT, dependency.format(url=policy.status_url))
     for file, text in workflows.items():
-        sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}")
+        sys.stdout.write(f"\nCommit this to your repository as {file}:\n\n{text}\n")
+        screen.say(Severity.WAITING, _SET_SOURCE)
     screen.line()
     screen.line(f"Send each signer their invitation privately. Each one {INVITATION_LIMITS}.")
     draw_invitations(screen, (line for name, line in invitations.items() if name not in policy.publishers))

@@ -28,7 +28,6 @@ from quorumseal.proofs.signatures.ed25519 import SECRET_BYTES
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PrivateKey
 from quorumseal.rules.policy_settings import CiAccount, PolicySettings, Target, TrustedCiJob
 from quorumseal.rules.proposals import Enrollment
-from quorumseal.version import VERSION
 
 JOB_MACHINE: Final = "pipelines"
 _GITHUB_ISSUER: Final = "https://token.actions.githubusercontent.com"
@@ -115,7 +114,12 @@ def enroll_job_machine(transaction: Transaction, settings: CoordinatorSettings, 
 
 
 def write_workflow(job: TrustedCiJob, settings: CoordinatorSettings) -> str:
-    """Return the text of the workflow file with which a CI job requests releases from this coordinator."""
+    """Return the text of the workflow file with which a CI job requests releases from this coordinator.
+
+    The workflow installs Quorumseal from a placeholder URL under a reserved domain, so it fails until someone
+    edits it. Installing by name would allow dependency confusion, because Quorumseal is not on PyPI yet, and
+    whoever registered the name there could run code with the job's token.
+    """
     template = (Path(__file__).with_name("workflows") / f"{job.forge}.yml").read_text()
-    values = {"PRODUCT": job.product, "ADDRESS": address_for_jobs(settings), "VERSION": VERSION}
+    values = {"PRODUCT": job.product, "ADDRESS": address_for_jobs(settings)}
     return re.sub("__([A-Z]+)__", lambda found: values[found[1]], template)

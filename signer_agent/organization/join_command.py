@@ -209,8 +209,11 @@ def _draw_listed_signer(agent: Agent, state: LogState, screen: Screen) -> None:
     )
     verify = f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     screen.command("They can then verify a release:", verify)
-    tag, request = "git tag v1.0 && git push origin v1.0", agent.home.command(f"request {product}@1.0 FILE")
-    screen.command("To request your first release:", tag if settings.job_of(product) else request)
+    if job := settings.job_of(product):
+        label = f"To request your first release, commit {job.workflow}, and then run:"
+        screen.command(label, "git tag v1.0 && git push origin HEAD v1.0")
+    else:
+        screen.command("To request your first release:", agent.home.command(f"request {product}@1.0 FILE"))
 
 
 def _draw_unlisted_signer(agent: Agent, state: LogState, screen: Screen) -> None:

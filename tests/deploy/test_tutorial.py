@@ -55,7 +55,7 @@ def test_a_tag_and_three_approvals_put_a_package_on_the_index(team: ProcessOrg) 
         shown = team.run(
             OPERATOR, deployment.init_command(arguments_after("docker compose run --rm init"))
         ).out
-        workflow = shown.partition("release.yml:\n")[2].partition("\nSend each signer")[0]
+        workflow = shown.partition("release.yml:\n")[2].partition("\n○ Before you commit")[0]
         policy = team.computer(OPERATOR) / "quorumseal-coordinator/policy.toml"
         policy.write_text(
             policy.read_text().replace("https://token.actions.githubusercontent.com", issuer.address)
@@ -67,7 +67,7 @@ def test_a_tag_and_three_approvals_put_a_package_on_the_index(team: ProcessOrg) 
             for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown)
         ]
         *people, publisher = (team.finish(process).text for process in joining)
-        assert ["git push origin v1.0" in text for text in people] == [True] * 3
+        assert ["git push origin HEAD v1.0" in text for text in people] == [True] * 3
         assert "add [publish.widget-pypi]" in publisher
         team.spawn("publisher", "agent run")
         index.log_in(server)

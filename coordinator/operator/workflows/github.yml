@@ -32,7 +32,9 @@ jobs:
           name: dist
           path: dist
       - run: >-
-          pipx run --spec 'quorumseal[agent]==__VERSION__' quorumseal request
+          pipx run --spec "quorumseal[agent] @ $SOURCE" quorumseal request
           "__PRODUCT__@${GITHUB_REF_NAME#v}" dist --as-job "$COORDINATOR"
         env:
+          # Replace this with your copy of Quorumseal and a full commit hash.
+          SOURCE: "git+https://git.acme.example/quorumseal@COMMIT"
           COORDINATOR: "__ADDRESS__"

@@ -16,7 +16,9 @@ build: # This job runs your code, so do not give it any protected variables.
   variables:
     GIT_STRATEGY: empty
   before_script:
-    - pip install 'quorumseal[agent]==__VERSION__'
+    # Replace this with your copy of Quorumseal and a full commit hash.
+    - SOURCE="git+https://git.acme.example/quorumseal@COMMIT"
+    - pip install "quorumseal[agent] @ $SOURCE"
 
 audience: # GitLab creates a token before its job starts, so this job runs first.
   extends: .quorumseal
