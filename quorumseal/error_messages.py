@@ -308,7 +308,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("storage.damaged", "The coordinator sent a file that does not match its hash",
      "Notify the operator, and ask the requester to upload the file again."),
     ("storage.no_space", "The download cannot be saved on this computer",
-     "Free up disk space, and try again."),
+     "Free up disk space, and try again. Downloads leave at least 1 GiB free."),
+    ("storage.cache_full", "The download cache is full",
+     "Specify your own copies of the files, or make room."),
 
     # The log.
     ("log.empty", "The organization has not been created yet", "All initial signers must join first."),

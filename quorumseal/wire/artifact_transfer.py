@@ -23,6 +23,8 @@ from quorumseal.wire.transport import ArtifactChunk, Transport
 
 CHUNK_BYTES: Final = 4 << 20
 MAX_FILE_BYTES: Final = 4 << 30
+MIN_FREE_BYTES: Final = 1 << 30
+"""The disk space that downloads leave free. A fraction would let a series of files fill the disk."""
 _MAX_SETBACKS: Final = 3
 """How often an upload may have to continue at an unexpected offset, as it does after a failover."""
 
@@ -69,7 +71,14 @@ def upload_release(client: Transport, request: str, files: Mapping[bytes, str]) 
         raise explained from None
 
 
-def download_artifact(client: Transport, sha256: bytes, path: str, progress: Progress = no_progress) -> None:
+def download_artifact(
+    client: Transport,
+    sha256: bytes,
+    path: str,
+    progress: Progress = no_progress,
+    *,
+    room: int = MAX_FILE_BYTES,
+) -> None:
     """Make ``path`` the file with this hash, or raise an error. Never use the file after an error.
 
     If the file exists, it is treated as the start of an interrupted download, and may be overwritten. The
@@ -77,14 +86,15 @@ def download_artifact(client: Transport, sha256: bytes, path: str, progress: Pro
 
     Raises:
         QuorumsealError: ``storage.missing`` if the coordinator does not have the file, ``storage.damaged`` if
-            it sent other bytes, ``storage.no_space`` if the file cannot be saved, or a connection error.
+            it sent other bytes, ``storage.no_space`` if the file cannot be saved, ``storage.cache_full`` if
+            the file is larger than ``room`` bytes, or a connection error.
     """
     try:
         with Path(path).open("a+b") as file:
             is_resumed = file.tell() > 0
             if not (
-                _append_rest(client, sha256, file, progress)
-                or (is_resumed and _append_rest(client, sha256, file, progress))
+                _append_rest(client, sha256, file, progress, room)
+                or (is_resumed and _append_rest(client, sha256, file, progress, room))
             ):
                 raise QuorumsealError("storage.damaged")
     except OSError:
@@ -93,18 +103,20 @@ def download_artifact(client: Transport, sha256: bytes, path: str, progress: Pro
         progress(0, 0)
 
 
-def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Progress) -> bool:
+def _append_rest(client: Transport, sha256: bytes, file: BinaryIO, progress: Progress, room: int) -> bool:
     """Download the rest of a file, and return whether its hash is right. If not, empty the file."""
     file.seek(0)
     digest = hashlib.file_digest(file, "sha256")  # type: ignore[arg-type]
     done = file.tell()
-    limit = min(MAX_FILE_BYTES, done + shutil.disk_usage(file.name).free * 3 // 4)
     with ThreadPoolExecutor(1) as network:
         following = None
         while digest.digest() != sha256:
             chunk = following.result() if following else client.get_artifact(sha256, done)
             require(chunk.size <= MAX_FILE_BYTES, "coordinator.answer")
-            require(chunk.size <= limit, "storage.no_space")
+            require(chunk.size <= room, "storage.cache_full")
+            require(
+                shutil.disk_usage(file.name).free - (chunk.size - done) >= MIN_FREE_BYTES, "storage.no_space"
+            )
             if done >= chunk.size:
                 file.truncate(0)
                 return False

@@ -3,14 +3,14 @@
 
 The cache lets an interrupted download resume, and lets ``approve`` reuse what ``review`` downloaded. Files in
 it are named by their hashes, so a hostile artifact name never reaches the file system. They are hashed again
-on every use.
+on every use. All requests share one size limit, so that a requester cannot fill an approver's disk.
 
 Machine signers never use stored files. A machine's approval says that its own build matches the request, and
 the requester's upload would always match.
 """
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -23,7 +23,10 @@ from quorumseal.wire.artifact_transfer import download_artifact
 from signer_agent.agent import Agent
 from signer_agent.replica.errors import explain
 
+MAX_CACHE_BYTES: Final = 16 << 30
 MAX_UNUSED_SECONDS: Final = 7 * 24 * 3600
+_IN_USE_SECONDS: Final = 3600
+"""How long a file is safe from deletion after its last use, because a review may still be reading it."""
 
 
 def download_stored(
@@ -31,22 +34,25 @@ def download_stored(
 ) -> tuple[list[HashedFile], str | None]:
     """Return verified copies of the artifacts, up to the first failure, and a message about that failure."""
     found: list[HashedFile] = []
-    _delete_unused(agent.home.downloads_directory)
+    cache = agent.home.downloads_directory
+    _delete_unused(cache)
     if agent.is_air_gapped or agent.sync_error or agent.settings.name not in agent.state.policy.persons:
         return found, None
     for number, artifact in enumerate(artifacts, 1):
         sha256 = artifact.digest.sha256
-        path = agent.home.downloads_directory / sha256.hex()
+        path = cache / sha256.hex()
         with suppress(OSError):  # If the disk is unusable, the download reports it.
             path.parent.mkdir(mode=0o700, exist_ok=True)
             path.touch()
+        room = MAX_CACHE_BYTES - sum(size for _, size, other in _list_files(cache) if other != path)
+        progress = progress_meter(f"{label} {number} of {len(artifacts)}")
         try:
-            download_artifact(
-                agent.transport, sha256, str(path), progress_meter(f"{label} {number} of {len(artifacts)}")
-            )
+            download_artifact(agent.transport, sha256, str(path), progress, room=room)
         except QuorumsealError as error:
             explained = explain(error)
-            return found, f"{explained.reason}. {explained.next_step} {explained.command}".rstrip()
+            is_full = error.code in ("storage.no_space", "storage.cache_full")
+            last = f"You can delete the cache, which is {cache}" if is_full else explained.command
+            return found, f"{explained.reason}. {explained.next_step} {last}".rstrip()
         found.append(
             HashedFile(artifact=artifact, path=str(path), sha256=sha256, is_downloaded=True, is_stored=True)
         )
@@ -54,7 +60,18 @@ def download_stored(
 
 
 def _delete_unused(directory: Path) -> None:
+    """Delete old files, and make room by keeping idle files only in the newer half of the cache."""
+    total = 0
+    for used_at, size, path in sorted(_list_files(directory), reverse=True):
+        total += size
+        if time.time() - used_at > (MAX_UNUSED_SECONDS if total <= MAX_CACHE_BYTES // 2 else _IN_USE_SECONDS):
+            with suppress(OSError):
+                path.unlink()
+
+
+def _list_files(directory: Path) -> Iterator[tuple[float, int, Path]]:
+    """Yield the time of the last use, the size, and the path of each cached file."""
     for path in directory.glob("*"):
         with suppress(OSError):
-            if path.stat().st_mtime < time.time() - MAX_UNUSED_SECONDS:
-                path.unlink()
+            status = path.stat()
+            yield status.st_mtime, status.st_size, path

@@ -12,7 +12,13 @@ from typing import Any
 import pytest
 
 from quorumseal.errors import QuorumsealError
-from quorumseal.wire.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES, download_artifact, upload_artifact
+from quorumseal.wire.artifact_transfer import (
+    CHUNK_BYTES,
+    MAX_FILE_BYTES,
+    MIN_FREE_BYTES,
+    download_artifact,
+    upload_artifact,
+)
 from quorumseal.wire.transport import ArtifactChunk
 from tests.harness.agents import code_of
 
@@ -78,7 +84,10 @@ def test_swapped_bytes_are_refused_and_discarded(tmp_path: Path) -> None:
 def test_an_endless_download_is_stopped_before_the_disk_is_full(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, answer: Callable[[int], ArtifactChunk], code: str
 ) -> None:
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4 * CHUNK_BYTES))
+    free = MIN_FREE_BYTES + 4 * CHUNK_BYTES
+    monkeypatch.setattr(
+        shutil, "disk_usage", lambda path: SimpleNamespace(free=free - Path(path).stat().st_size)
+    )
     assert download(tmp_path / "file", answer)[0] == code
     assert (tmp_path / "file").stat().st_size <= 3 * CHUNK_BYTES
 

@@ -3,12 +3,15 @@
 
 import os
 import shutil
+import time
 from hashlib import sha256
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from quorumseal.errors import CoordinatorError
+from quorumseal.kernel.documents import Subject
 from quorumseal.rules.statement_notes import RequestNotes
 from signer_agent.review.stored_artifacts import download_stored
 from tests.harness.cli_org import CliOrg
@@ -137,3 +140,40 @@ def test_downloads_are_deleted_after_a_week_without_use(people: CliOrg) -> None:
         os.utime(cache / name, (0, (people.org.now - days * DAY).timestamp()))
     people.run("alice", "review widget@1.0")
     assert {path.name for path in cache.iterdir()} == {"recent", DIGEST.hex()}
+
+
+def store_files(people: CliOrg, *sizes: int) -> list[Subject]:
+    contents = [os.urandom(size) for size in sizes]
+    artifacts = [subject(f"file-{number}", content) for number, content in enumerate(contents)]
+    for artifact, content in zip(artifacts, contents, strict=True):
+        people.link.artifacts[artifact.digest.sha256] = content
+    return artifacts
+
+
+def test_many_files_cannot_fill_the_disk(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = people.laptops.synced("alice")
+    cache = agent.home.downloads_directory
+
+    def free() -> int:
+        return (1 << 30) + 1000 - sum(path.stat().st_size for path in cache.iterdir())
+
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=free()))
+    found, failure = download_stored(agent, store_files(people, 500, 400, 200), "")
+    assert (len(found), free()) == (2, (1 << 30) + 100)
+    assert str(cache) in (failure or "")
+
+
+def test_all_requests_share_one_budget_and_idle_files_make_room(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.review.stored_artifacts.MAX_CACHE_BYTES", 1000)
+    agent, (*earlier, last) = people.laptops.synced("alice"), store_files(people, 400, 400, 300)
+    found, _ = download_stored(agent, earlier, "")
+    refused, failure = download_stored(agent, [last], "")
+    assert refused == []
+    assert "The download cache is full" in (failure or "")
+    assert download_stored(agent, earlier, "") == (found, None)
+    for hours, file in enumerate(found, 2):
+        os.utime(file.path, (0, time.time() - hours * 3600))
+    assert download_stored(agent, [last], "")[1] is None
+    assert [Path(file.path).exists() for file in found] == [True, False]
