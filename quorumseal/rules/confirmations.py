@@ -9,6 +9,11 @@ these events. The digest covers all earlier policies, and the head covers all ea
 confirmation from a log without the event cannot match. Every reader of the log applies this rule, and reports
 a publisher whose confirmation is overdue.
 
+The coordinator could also show the event in both logs, and keep the publisher's receipts out of one of them,
+so that nobody learns that a revoked release was delivered. The publisher therefore also signs the root hash
+of its log, which must be a prefix of the reader's log. Any entry that differs then makes the confirmation
+fail, but receipts and cosignatures that merely arrive before the confirmation do not.
+
 The coordinator cannot postpone that report. The time counts from the oldest unconfirmed event, so new events
 and new logs do not restart it, and readers refuse entries that are dated in the future (W1).
 """
@@ -20,6 +25,8 @@ from quorumseal.errors import require
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.witness_checks import WitnessState
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
+from quorumseal.rules import index_keys
+from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_settings import publishers_of
 from quorumseal.rules.statement_notes import PublisherConfirmation
 
@@ -53,7 +60,7 @@ def expect_confirmations(
 
 
 def add_confirmation(
-    confirmation: PublisherConfirmation, pending: PendingConfirmations, log: WitnessState
+    confirmation: PublisherConfirmation, pending: PendingConfirmations, log: WitnessState, history: LogHistory
 ) -> PendingConfirmations:
     """Apply a confirmation whose signature has been verified, and return the remaining pending confirmations.
 
@@ -64,5 +71,6 @@ def add_confirmation(
     remaining = tuple(other for other in pending if other.publisher != confirmation.signer)
     require(remaining != pending, "confirmation.needless", signer=confirmation.signer)
     is_matching = (confirmation.policy, confirmation.head) == (log.policy.digest, log.head)
-    require(is_matching, "confirmation.mismatch")
+    is_prefix = bool(history.find(index_keys.confirmable(confirmation.tree)))
+    require(is_matching and is_prefix, "confirmation.mismatch")
     return remaining

@@ -137,11 +137,15 @@ def deliveries_of(
 ) -> tuple[Delivery, ...]:
     """Return a release's state at each target that has a publisher under the active policy.
 
-    The result is empty unless the ceremony is an approved regular or break-glass release.
+    The result is empty unless the ceremony is an approved regular or break-glass release. For a revoked
+    release, it also has the former targets that the release may have reached, so that renaming or removing a
+    target cannot hide a missing withdrawal. Only the name and the last publisher of such a target are known.
     """
     request = ceremony.request
     targets = published_targets(state.settings, request.product)
-    if not (targets and ceremony.is_committed and request.action.releases):
+    if not (ceremony.is_committed and request.action.releases):
+        return ()
+    if not targets and validity_of(ceremony, state, history, at=at).condition is not Validity.REVOKED:
         return ()
     approved = find_ceremonies(history, index_keys.released(request.product, request.version))
     same = [other for other in approved if {*other.request.artifacts} == {*request.artifacts}]
@@ -162,7 +166,7 @@ def deliveries_of(
         if validity is Validity.REVOKED and may_be_at_target(outcomes):
             failures = len([*takewhile(DeliveryOutcome.NOT_WITHDRAWN.__eq__, reversed(outcomes))])
             # Once the version's replacement may be at the target, a withdrawal could remove the replacement.
-            if failures >= MAX_ATTEMPTS or _receipts(later, target):
+            if failures >= MAX_ATTEMPTS or _receipts(later, target) or target not in targets:
                 return result(state=DeliveryState.NOT_WITHDRAWN)
             if failures:
                 return result(state=DeliveryState.NOT_WITHDRAWN, due=last_at + RETRY_DELAY)
@@ -178,7 +182,18 @@ def deliveries_of(
             return result(state=DeliveryState.FAILED, due=last_at + RETRY_DELAY)
         return result(state=DeliveryState.PENDING, due=earliest)
 
-    return tuple(map(delivery_to, targets))
+    former = _former_targets(same, targets) if validity is Validity.REVOKED else ()
+    return tuple(map(delivery_to, (*targets, *former)))
+
+
+def _former_targets(ceremonies: Sequence[CeremonyState], current: Sequence[Target]) -> Iterator[Target]:
+    """Yield the targets that a release may have reached, and that no longer exist or have no publisher."""
+    receipts = (receipt for ceremony in ceremonies for receipt in ceremony.declarations(Receipt))
+    for name, publisher in {receipt.target: receipt.signer for receipt in receipts}.items():
+        target = Target(name=name, product=ceremonies[0].request.product, files=(), publisher=publisher)
+        outcomes = [receipt.outcome for receipt in _receipts(ceremonies, target)]
+        if may_be_at_target(outcomes) and all(other.name != name for other in current):
+            yield target
 
 
 def find_obstacle(
@@ -262,8 +277,11 @@ def _receipts(ceremonies: Iterable[CeremonyState], target: Target) -> list[Recei
 
 
 def may_be_at_target(outcomes: Sequence[DeliveryOutcome]) -> bool:
-    """Return whether any attempt started and was not refused. A failed attempt may have uploaded files."""
-    return DeliveryOutcome.DELIVERED in outcomes or any(
+    """Return whether any attempt started and was not refused. A failed attempt may have uploaded files.
+
+    A failed withdrawal also counts, because its publisher may know of receipts that an earlier log has lost.
+    """
+    return bool({DeliveryOutcome.DELIVERED, DeliveryOutcome.NOT_WITHDRAWN} & {*outcomes}) or any(
         outcome is DeliveryOutcome.STARTED and following is not DeliveryOutcome.REFUSED
         for outcome, following in pairwise((*outcomes, None))
     )

@@ -80,6 +80,11 @@ def origin(name: str) -> str:
     return f"origin {name}"
 
 
+def confirmable(root: bytes) -> str:
+    """Return the key for the last entry of a Merkle tree, if a publisher's confirmation was then pending."""
+    return f"confirmable {root.hex()}"
+
+
 def tree(root: bytes) -> str:
     """Return the key for the last entry of the Merkle tree with this root hash.
 

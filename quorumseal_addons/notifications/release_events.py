@@ -44,8 +44,9 @@ _UNSETTLED: Final = (
     DeliveryState.DELIVERING,
     DeliveryState.FAILED,
     DeliveryState.PAUSED,
+    DeliveryState.WITHDRAWING,
 )
-"""The states from which a delivery can come to need ``publish`` without a new entry about its release."""
+"""The states from which a delivery can come to need a person without a new entry about its release."""
 
 
 class ReleaseEvents:

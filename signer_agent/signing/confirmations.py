@@ -9,7 +9,7 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.record.severity import Severity
 from quorumseal.rules.confirmations import MAX_CONFIRMATION_TIME
 from quorumseal.rules.policy_settings import publishers_of
-from quorumseal.rules.statement_notes import PublisherConfirmation
+from quorumseal.rules.statement_notes import PublisherConfirmation, Receipt
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text
 from signer_agent.agent import Agent
@@ -21,7 +21,7 @@ _MIN_ROUND_SECONDS: Final = 0.2
 
 
 def confirm_log(agent: Agent) -> None:
-    """Confirm the agent's policy and outcomes, if the agent is a publisher and the log is waiting for that.
+    """Confirm the agent's copy of the log, if the agent is a publisher and the log is waiting for that.
 
     The note bypasses the outbox, because it is valid for only one state of the log. If it does not arrive,
     the next call signs a new one. A failure is only a warning, so that the agent keeps acting as a witness.
@@ -29,8 +29,12 @@ def confirm_log(agent: Agent) -> None:
     state, name = agent.state, agent.settings.name
     if agent.replica.has_split_view or all(pending.publisher != name for pending in state.unconfirmed):
         return
+    # A coordinator that withholds a receipt must not get a confirmation. Every sync resends the receipt.
+    if any(isinstance(item.statement, Receipt) for item in agent.outbox.undelivered()):
+        return
+    log = state.witness_state
     note = PublisherConfirmation(
-        signer=name, signed_at=now(), policy=state.policy.digest, head=state.witness_state.head
+        signer=name, signed_at=now(), policy=log.policy.digest, head=log.head, tree=log.tree.root()
     )
     try:
         agent.transport.submit(sign_draft(agent, note), ())

@@ -3,7 +3,7 @@
 
 from tests.dashboard.harness import showing
 from tests.harness.org_with_findings import OrgWithFindings
-from tests.rules.delivery_helpers import report, with_targets
+from tests.rules.delivery_helpers import notes_with, report, with_targets
 
 
 def test_a_release_that_needs_publish_is_listed_as_waiting_and_its_page_has_the_command() -> None:
@@ -23,6 +23,17 @@ def test_a_revoked_release_that_was_not_withdrawn_stands_out() -> None:
     report(org, request, "started delivered")
     org.release(action="revoke")
     report(org, request, "not-withdrawn")
+    with showing(org) as dashboard:
+        assert "Revoked not withdrawn" in dashboard.get("/releases").text
+        assert "index: pub has not withdrawn it" in dashboard.get("/audit").text
+        assert "Users may still get this release from index." in dashboard.get("/releases/widget/1.0").text
+
+
+def test_a_revoked_release_stands_out_after_its_target_was_removed() -> None:
+    org = OrgWithFindings(**with_targets())
+    report(org, org.release(), "started delivered")
+    org.change(notes=notes_with())
+    org.release(action="revoke")
     with showing(org) as dashboard:
         assert "Revoked not withdrawn" in dashboard.get("/releases").text
         assert "index: pub has not withdrawn it" in dashboard.get("/audit").text

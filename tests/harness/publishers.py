@@ -25,8 +25,9 @@ def with_targets(*targets: Target, **settings: Any) -> dict[str, Any]:
 
 
 def seen_in(org: InMemoryOrg) -> dict[str, Any]:
-    """Return the fields of a confirmation of the organization's current policy and outcomes."""
-    return {"policy": org.state.policy.digest, "head": org.state.witness_state.head}
+    """Return the fields of a confirmation of the organization's current log."""
+    log = org.state.witness_state
+    return {"policy": log.policy.digest, "head": log.head, "tree": log.tree.root()}
 
 
 def confirm(org: InMemoryOrg) -> None:

@@ -3,6 +3,8 @@
 
 from typing import Any
 
+import pytest
+
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from tests.harness.documents import DAY, HOUR, MINUTE
@@ -86,3 +88,14 @@ def test_a_delivery_is_not_announced_while_the_release_is_on_hold() -> None:
     report(org, request, "started delivered")
     org.release(action="hold")
     assert list(org.told(MINUTE)) == ["Do not use widget 1.0"]
+
+
+@pytest.mark.parametrize("is_revoked_first", [False, True])
+def test_everybody_hears_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
+    org, request = approved()
+    report(org, request, "started delivered")
+    steps = [lambda: org.change(notes=notes_with()), lambda: org.release(action="revoke")]
+    for step in reversed(steps) if is_revoked_first else steps:
+        org.told(MINUTE)
+        step()
+    assert "Revoked, but not withdrawn from index: widget 1.0" in org.told(MINUTE)

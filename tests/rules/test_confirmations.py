@@ -7,7 +7,7 @@ from datetime import datetime
 import pytest
 
 from quorumseal.frozen import replace
-from quorumseal.rules.log_state import read_snapshot, start_log, write_snapshot
+from quorumseal.rules.log_state import append_entry, read_snapshot, start_log, write_snapshot
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.statement_notes import PublisherConfirmation
 from tests.harness.agents import branch_of
@@ -15,6 +15,7 @@ from tests.harness.documents import MINUTE, sign, signer
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg, witnessed_log
 from tests.harness.publishers import PYPI, confirm, seen_in, with_targets
 from tests.kernel.results import OK
+from tests.rules.delivery_helpers import report
 from tests.rules.submission_helpers import declares
 
 Event = Callable[[InMemoryOrg], object]
@@ -133,3 +134,39 @@ def test_a_reader_that_lacks_the_earlier_logs_expects_the_same_confirmation(org:
     EVENTS["new log"](org)
     state = start_log(org.store.entries[org.state.first].entry, MemoryStore(), pinned=None, at=org.now)
     assert state.unconfirmed == org.state.unconfirmed
+
+
+def copy_entries(source: InMemoryOrg, start: int, branch: InMemoryOrg) -> None:
+    """Append a log's entries, except for its notes, to another branch of the log."""
+    for stored in source.store.entries[start:]:
+        if stored.entry.type != "note":
+            branch.state = append_entry(branch.state, stored.entry, branch.store, at=source.now)
+    branch.now = source.now
+
+
+@pytest.mark.parametrize("hidden", ["receipts", "key block"])
+def test_a_confirmation_from_a_log_with_other_notes_has_no_effect(org: InMemoryOrg, hidden: str) -> None:
+    request, shown_to_publisher = org.release("1.1"), branch_of(org)
+    if hidden == "receipts":
+        assert report(shown_to_publisher, request, "started delivered", target=PYPI.name) == OK
+    else:
+        org.block("dan", "alice bob")
+    org.now += MINUTE
+    start = org.state.size
+    org.release("1.1", "revoke")
+    copy_entries(org, start, shown_to_publisher)
+    assert shown_to_publisher.state.witness_state.head == org.state.witness_state.head
+    seen = seen_in(shown_to_publisher)
+    assert declares(org, PublisherConfirmation, "pub", **seen) == "confirmation.mismatch"
+    org.force("note", sign(PublisherConfirmation(signer="pub", signed_at=org.now, **seen), "pub").to_json())
+    assert [*due(org)] == ["pub"]
+
+
+def test_receipts_that_overtake_a_confirmation_do_not_invalidate_it(org: InMemoryOrg) -> None:
+    request = org.release("1.1")
+    org.release("0.9", "hold")
+    org.cosign_checkpoint()
+    assert report(org, request, "started", target=PYPI.name) == OK
+    seen = seen_in(org)
+    assert report(org, request, "delivered", target=PYPI.name) == OK
+    assert declares(org, PublisherConfirmation, "pub", **seen) == OK

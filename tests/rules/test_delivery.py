@@ -8,6 +8,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.delivery import REASONS, DeliveryReason, deliveries_of, is_latest
+from quorumseal.rules.policy_settings import Target
 from quorumseal.rules.statement_notes import GoAhead
 from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, HOUR, MINUTE, approval, names, revoked_keys, sign, signer, subject
@@ -450,3 +451,45 @@ def test_a_former_quorum_can_release_until_the_publisher_sees_the_new_policy() -
     request = shown.release()
     assert status(shown, request) == "pending due"
     assert attempt(org, org.submit, sign(request, "rita")) == "statement.policy"
+
+
+@pytest.mark.parametrize(
+    "targets",
+    [(replace(INDEX, name="renamed"),), (replace(INDEX, publisher=None),), ()],
+    ids=["renamed", "without a publisher", "removed"],
+)
+def test_a_revoked_release_stays_not_withdrawn_when_its_target_is_gone(targets: tuple[Target, ...]) -> None:
+    org = publishing_org()
+    request = org.release()
+
+    def former() -> list[tuple[object, ...]]:
+        found = deliveries_of(org.ceremony_state_of(request), org.state, org.store, at=org.now)
+        return [
+            (own.target.name, own.target.publisher, own.state, own.due)
+            for own in found
+            if own.target.name != "renamed"
+        ]
+
+    def set_targets(*new: Target) -> None:
+        org.change(notes=notes_with(*new))
+        org.cosign_checkpoint()
+
+    report(org, request, "started delivered")
+    report(org, request, "started refused", "deployer", "site")
+    set_targets(*targets)
+    assert former() == []
+    org.release(action="revoke")
+    assert former() == [("index", "pub", "not-withdrawn", None)]
+    set_targets(INDEX)
+    assert status(org, request) == "withdrawing due"
+    report(org, request, "withdrawn")
+    set_targets(*targets)
+    assert former() == [("index", "pub", "withdrawn", None)]
+
+
+def test_a_failed_withdrawal_counts_even_if_the_log_lost_the_delivery() -> None:
+    org = publishing_org()
+    request = org.release()
+    org.release(action="revoke")
+    report(org, request, "not-withdrawn")
+    assert status(org, request) == "not-withdrawn"

@@ -8,9 +8,10 @@ import pytest
 from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
 from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
-from tests.harness.documents import ARTIFACT, DAY, MINUTE, subject
+from tests.harness.documents import ARTIFACT, DAY, MINUTE, sign, subject
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.publishers import PYPI, confirm, with_targets
 
@@ -142,6 +143,26 @@ def test_a_refused_confirmation_is_a_warning_and_is_retried(people: CliOrg) -> N
     people.link.take = people.link.take_now
     people.run("pub", "agent run --once")
     assert people.org.state.unconfirmed == ()
+
+
+def test_a_publisher_does_not_confirm_while_its_receipt_is_withheld(people: CliOrg) -> None:
+    def withhold_receipts(envelope: Envelope) -> None:
+        if Receipt.TYPE.encode() not in envelope.payload:
+            people.link.take_now(envelope)
+
+    request = people.org.release()
+    people.org.release(action="revoke")
+    outcome = DeliveryOutcome.NOT_WITHDRAWN
+    receipt = Receipt(
+        signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
+    )
+    people.laptops.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    people.link.take = withhold_receipts
+    people.run("pub", "agent run --once")
+    assert [pending.publisher for pending in people.org.state.unconfirmed] == ["pub"]
+    people.link.take = people.link.take_now
+    people.run("pub", "agent run --once")
+    assert not people.org.state.unconfirmed
 
 
 @pytest.mark.parametrize("action", ["revoke", "hold"])
