@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends RPCs to the coordinator, with timeouts, retries, and failover between its addresses."""
 
+import ctypes
 import random
 import threading
 import time
+from contextlib import suppress
 from copy import copy
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -43,6 +45,7 @@ _OPTIONS: Final = (
     ("grpc.min_reconnect_backoff_ms", 2_000),  # Connecting to a distant or busy server can take this long.
     ("grpc.max_reconnect_backoff_ms", 1_000),
 )
+_M_ARENA_MAX: Final = -8
 _CAUSES: Final = {
     "CERTIFICATE_VERIFY_FAILED": "certificate",
     "Connection refused": "closed",
@@ -88,6 +91,7 @@ class ChannelPool:
         self._organization = organisation
         self._key = key
         self._retry_seconds = retry_seconds
+        _use_one_heap()
         self._channels = [_open_channel(target, certificate_pem) for target in read_addresses(address)]
         self.time_budget, self._current = time_budget, 0
         self._token: AuthToken | None = None
@@ -177,6 +181,16 @@ def _read_error(error: grpc.RpcError) -> Exception:
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and "larger than max" in details:
         return CoordinatorError("limit.size")
     return _NoAnswerError(next((cause for phrase, cause in _CAUSES.items() if phrase in details), "broken"))
+
+
+def _use_one_heap() -> None:
+    """Make new threads share glibc's main heap (arena). Call this before gRPC starts its threads.
+
+    By default, each thread gets its own heap, which keeps the memory that was freed there. A download's
+    chunks arrive on any of gRPC's threads, so the peak memory would grow with the number of those threads.
+    """
+    with suppress(AttributeError, OSError):  # Other C libraries do not have this function.
+        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
 
 
 def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:

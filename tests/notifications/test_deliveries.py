@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that each result of a delivery is announced once, to the people who can act on it."""
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -94,7 +95,10 @@ def test_a_delivery_is_not_announced_while_the_release_is_on_hold() -> None:
 def test_everybody_hears_of_a_revoked_release_at_a_removed_target(is_revoked_first: bool) -> None:
     org, request = approved()
     report(org, request, "started delivered")
-    steps = [lambda: org.change(notes=notes_with()), lambda: org.release(action="revoke")]
+    steps: list[Callable[[], object]] = [
+        lambda: org.change(notes=notes_with()),
+        lambda: org.release(action="revoke"),
+    ]
     for step in reversed(steps) if is_revoked_first else steps:
         org.told(MINUTE)
         step()
