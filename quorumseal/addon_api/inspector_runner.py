@@ -80,8 +80,8 @@ class InspectionInput(JsonObject):
     """If there is no baseline, all contents are treated as new."""
     is_first: bool = False
     """Whether this is the product's first release. A later release can also lack a baseline."""
-    npm_locations: tuple[str, ...] = ()
-    """The locations of the product's npm targets in the policy, such as ``npm:widget``."""
+    locations: tuple[str, ...] = ()
+    """The locations of the product's targets in the policy, such as ``npm:widget``."""
     memory: str | None = None
     """The inspectors' cache directory. The agent does not search for a baseline artifact that is cached."""
     fetch: tuple[str, ...] = ()

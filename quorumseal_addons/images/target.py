@@ -29,8 +29,8 @@ from quorumseal.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
-from quorumseal.kernel.statements import Approval
-from quorumseal.kernel.status_file import open_status
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.status_file import VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import read_trust
 from quorumseal.kernel.verifier import Bundle, VerificationInput, VerifiedRelease, verify
 from quorumseal.proofs.signatures.sigstore_export import BUNDLE
@@ -76,6 +76,7 @@ def deliver(connect: Connect, address: str) -> None:
     signed = _open_signatures(release, trust.organisation, image) if is_permanent else []
 
     repository = connect(address, True)
+    _check_tag(repository, image, ceremony.request, status)
     manifest = _copy_image(image, connect(staging, False), repository)
     attach = partial(referrers.push_attachment, repository, image.digest)
     add_signature = partial(referrers.add_signature, repository)
@@ -148,6 +149,29 @@ def _select_image(ceremony: Ceremony, address: str) -> tuple[RequestedImage, str
         next_step = "Check that a target has this location, and that a release has one image in its staging."
         raise ImageError("image.no_target", reason, next_step)
     return found.pop()
+
+
+def _check_tag(
+    repository: Repository, image: RequestedImage, request: Request, status: VerifiedStatus
+) -> None:
+    """Refuse a version whose tag is reserved, or names an image that was not revoked as this version.
+
+    The requester chooses the version, and could otherwise replace what users pull as ``latest`` or
+    ``stable``, or the signatures that are stored under a tag such as ``sha256-….sig``.
+    """
+    tag = read_reference(image.address).tag
+    replaceable = {image.digest}
+    for revocation in filter(None, (outcome.revocation for outcome in status.revocations)):
+        if (revocation.product, revocation.version, revocation.until) == (
+            request.product,
+            request.version,
+            None,
+        ):
+            replaceable |= {f"sha256:{sha256.hex()}" for sha256 in revocation.artifacts}
+    existing = repository.find_manifest(tag)
+    if tag == "latest" or tag.startswith("sha256-") or (existing and existing.digest not in replaceable):
+        reason = f"The tag {repository}:{tag} is reserved, or already names another image"
+        raise ImageError("image.tag_taken", reason, "Release the image under another version.")
 
 
 def _open_signatures(release: VerifiedRelease, organisation: str, image: RequestedImage) -> list[FieldReader]:
@@ -223,7 +247,7 @@ def main(arguments: list[str]) -> int:
         (withdraw if options.withdraw else deliver)(connect, options.repository)
     except QuorumsealError as error:
         draw_error(error if isinstance(error, UserFacingError) else explain_to_member(error, ""))
-        return REFUSED if error.code == "image.no_target" else 1
+        return REFUSED if error.code in ("image.no_target", "image.tag_taken") else 1
     return 0
 
 

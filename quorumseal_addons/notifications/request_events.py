@@ -190,6 +190,7 @@ _CODES: Final = {
     "the code contains a new network address": "new-address package-address",
     "settings for what npm publishes or installs changed": "publish-config package-name npm-settings",
     "npm would publish another name, version, or tag, or use other settings": "npm-publish",
+    "an npm package contains Git metadata": "npm-git",
     "the package's top-level directory changed": "top-directory",
     "files were inspected without a sandbox": "no-sandbox",
     "the release has a new dependency": "new-package",

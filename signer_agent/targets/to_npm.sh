@@ -7,11 +7,16 @@
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/common.sh"
 
-usage="Usage: quorumseal-target npm [--stage] [--withdraw | --check] PACKAGE FILE"
+usage="Usage: quorumseal-target npm [--access public|restricted] [--stage] [--withdraw | --check] PACKAGE FILE"
 stage='' action=publish
 while [[ ${1:-} = -* ]]; do
     case $1 in
     --stage) stage=yes ;;
+    --access)
+        [[ ${2:-} =~ ^(public|restricted)$ ]] || fail "$usage"
+        export npm_config_access=$2
+        shift
+        ;;
     --withdraw | --check) action=${1#--} ;;
     *) fail "$usage" ;;
     esac
@@ -33,6 +38,8 @@ export npm_config_loglevel=error
 npm() { "$npm" --workspaces=false "$@"; }
 mkdir "$scratch/found"
 echo '{}' >"$scratch/package.json"
+script=$(realpath "${0%/*}/npm_package.cjs")
+npm_package() { (cd "$scratch" && node "$script" "$npm" "$package" "$version" "$tarball" "$@"); }
 
 fetch_published() { # Downloads the published version to $scratch/found. It returns 1 if there is none.
     if npm pack --json --prefer-online "$package@$version" >../answer 2>../errors; then return; fi
@@ -58,10 +65,9 @@ fetch() { fetch_published || { [ -n "$stage" ] && fetch_staged; }; }
 
 if [ "$action" != withdraw ]; then
     [ $# = 2 ] || refuse "npm takes exactly one tarball. Narrow the target's files in the policy."
-    # npm gives a meaning to characters such as "#" and "@" in a path, so it gets a copy with a plain name.
     tarball=$scratch/package.tgz
     cp -- "$2" "$tarball"
-    problem=$(node "${0%/*}/check_npm_package.cjs" "$npm" "$package" "$version" "$tarball" "$scratch/cache")
+    problem=$(npm_package)
     [ -z "$problem" ] || refuse "$problem"
     [ "$action" != check ] || exit 0
 fi
@@ -73,13 +79,19 @@ if [ "$action" = withdraw ]; then
         id=$(find_staged)
         [ -z "$id" ] || fail "$package@$version is still staged. A maintainer must run: npm stage reject $id"
     fi
-    if fetch_published; then
-        npm deprecate "$package@$version" "This release was revoked. Do not install it." ||
-            fail "npm could not deprecate $package@$version."
-        echo "Deprecated $package@$version."
-    else
+    # A registry hides a private package from an expired token, so "not found" proves nothing. A version is
+    # absent only if the registry accepts the token, and lists the package without that version.
+    notice="This release was revoked. Do not install it."
+    is_deprecated() { [ "$(npm view "$package@$version" deprecated 2>/dev/null)" = "$notice" ]; }
+    is_deprecated || npm deprecate "$package@$version" "$notice" ||
+        fail "npm could not deprecate $package@$version. Check the token with: npm whoami. A retry is safe."
+    if ! fetch_published && grep -q '"code": "ETARGET"' ../answer && npm whoami >/dev/null; then
         echo "The registry does not have $package@$version."
+        exit
     fi
+    is_deprecated || { sleep 10 && is_deprecated; } ||
+        fail "The registry does not show $package@$version as deprecated yet. A retry is safe."
+    echo "Deprecated $package@$version."
     exit
 fi
 
@@ -87,8 +99,7 @@ if fetch; then
     cmp -s ./*.tgz "$tarball" ||
         refuse "The registry has $package@$version with other bytes. Find out who uploaded it."
 else
-    npm ${stage:+stage} publish --provenance=false --tag "$(npm_tag)" "$tarball" ||
-        fail "npm could not upload $package@$version. A retry is safe."
+    npm_package "$(npm_tag)" "$stage" || fail "npm could not upload $package@$version. A retry is safe."
     for seconds in 0 1 2 5 10 30 60 60 120; do # The registry's cache can hide a new version for a while.
         sleep "$seconds"
         if fetch; then break; fi

@@ -7,16 +7,27 @@
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/common.sh"
 
-[[ $# -gt 3 && $1 =~ ^(pypi|npm)$ ]] || fail "Usage: quorumseal-target relay pypi|npm NAME GIT-URL FILE..."
+access=()
+if [[ ${1:-} = npm && ${2:-} = --access ]]; then
+    access=("${@:2:2}")
+    set -- npm "${@:4}"
+fi
+[[ $# -gt 3 && $1 =~ ^(pypi|npm)$ ]] ||
+    fail "Usage: quorumseal-target relay pypi|npm [--access public|restricted] NAME GIT-URL FILE..."
 registry=$1 name=$2 repository=$3
 shift 3
 [[ ! $repository =~ ^https?://[^/]*@ ]] ||
     fail "The Git URL contains a login, which other users can see. Use an SSH key or a credential helper."
 
+# Git obeys a file such as .gitattributes, and both Git and npm give a meaning to some characters in a name.
+for file; do
+    [[ ${file##*/} =~ ^[A-Za-z0-9][A-Za-z0-9._+!-]*$ ]] || refuse "${file##*/} is not a plain file name."
+done
+
 # The workflow uploads whatever it gets, so the files must pass the same checks as for a direct upload.
 case $registry in
 pypi) check=("$QUORUMSEAL_PYTHON" -P "${0%/*}/to_pypi.py") ;;
-npm) check=(bash "${0%/*}/to_npm.sh") ;;
+npm) check=(bash "${0%/*}/to_npm.sh" "${access[@]}") ;;
 esac
 "${check[@]}" --check "$name" "$@" || {
     code=$? refused=yes

@@ -81,3 +81,10 @@ def test_a_package_cannot_send_npm_to_another_server(
         code, errors = publish(tmp_path, package, registry)
     assert stolen == []
     assert (code, "Not published: publishConfig" in errors) == (1, True), errors
+
+
+def test_a_package_cannot_make_npm_publish_a_file_of_the_job(tmp_path: Path) -> None:
+    package = tgz(manifest("package"), entry("package/.git/HEAD", f"ref: {tmp_path}/.npmrc"))
+    with recording_server() as (registry, credentials):
+        code, errors = publish(tmp_path, package, registry)
+    assert (code, credentials, "Git metadata" in errors) == (1, [], True), errors

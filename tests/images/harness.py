@@ -35,10 +35,10 @@ class ImageHarness:
         return next(describe_all([ImageQuery(address=f"{self.registry.host}/{name}:{tag}")])).artifacts
 
     def commit(
-        self, version: str, artifacts: tuple[Subject, ...], action: Action = Action.RELEASE
+        self, version: str, artifacts: tuple[Subject, ...], action: Action = Action.RELEASE, **changes: Any
     ) -> Request:
         """Approve a request, and write the status file and, for a release, its bundle."""
-        request = self.org.release(version, action, artifacts=artifacts)
+        request = self.org.release(version, action, artifacts=artifacts, **changes)
         (self.directory / "status.json").write_bytes(self.org.status_file())
         if action.releases:
             (self.directory / f"widget@{version}.quorumseal.json").write_bytes(self.org.bundle(request))

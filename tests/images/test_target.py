@@ -236,10 +236,10 @@ def test_a_retry_completes_a_delivery_and_no_tag_exists_before_the_proofs(publis
 
 
 def test_a_tag_that_still_has_another_image_does_not_count_as_delivered(publisher: Publisher) -> None:
-    publisher.site.push("1.0", "squatter")
+    publisher.site.push("latest", "squatter")
     publisher.release()
-    publisher.registry.lies["PUT /v2/widget/manifests/1.0"] = Reply(201)
-    assert publisher.run() == 1
+    publisher.registry.lies["PUT /v2/widget/manifests/latest"] = Reply(201)
+    assert publisher.run(latest="1") == 1
     assert "serves another image" in publisher.error
 
 
@@ -332,3 +332,29 @@ def test_verify_expects_the_name_of_the_destination_and_not_that_of_staging(publ
     verify = ["verify", "--trust", "trust.json", "--bundle", "widget@1.0.quorumseal.json", "--image"]
     assert main([*verify, f"{publisher.registry.host}/widget:1.0"]) == 0
     assert main([*verify, f"{publisher.registry.host}/{STAGING}:candidate"]) == 3
+
+
+@pytest.mark.parametrize("version", ["latest", "stable", "sha256-0.sig"])
+def test_a_version_cannot_take_over_a_tag_that_has_another_purpose(
+    publisher: Publisher, version: str
+) -> None:
+    publisher.site.push("stable", "0.9")
+    before = publisher.manifests
+    publisher.release(version)
+    assert (publisher.run(version), publisher.manifests) == (65, before)
+    assert "image.tag_taken" in publisher.error
+
+
+def test_a_version_tag_moves_only_away_from_an_image_that_was_revoked_as_that_version(
+    publisher: Publisher,
+) -> None:
+    first = publisher.release()
+    assert publisher.run() == 0
+    revocation = publisher.site.commit("1.0", first.artifacts, Action.REVOKE)
+    assert publisher.run("1.0", "--withdraw") == 0
+    lifts = frozenset({publisher.site.org.ceremony_state_of(revocation).chain[-1].entry.digest})
+    publisher.site.commit("1.0", publisher.site.push("candidate", "fixed", STAGING), lifts=lifts)
+    publisher.site.push("1.0", "unrelated")
+    assert publisher.run() == 65
+    publisher.site.push("1.0", "1.0")
+    assert (publisher.run(), publisher.manifests["1.0"]) == (0, small_image("fixed").digest)

@@ -217,7 +217,8 @@ def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) ->
         ({"name": "gadget"}, Severity.CRITICAL, "widget -> gadget"),
         ({"tag": "latest"}, Severity.WARNING, "latest"),
         ({"bundleDependencies": ["left-pad"]}, Severity.WARNING, "left-pad"),
-        ({"publishConfig": {"access": "public"}}, Severity.FACT, "access"),
+        ({"publishConfig": {"access": "public"}}, Severity.WARNING, "access"),
+        ({"publishConfig": {"tag": "next"}}, Severity.WARNING, "next"),
         ({"publishConfig": {"provenance": True}}, Severity.FACT, "provenance"),
     ],
 )

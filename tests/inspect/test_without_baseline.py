@@ -143,10 +143,10 @@ def test_an_attack_that_is_critical_in_an_update_is_not_hidden_without_a_baselin
         ({"tag": "latest"}, {}, ['tag: "latest"']),
         ({"publishConfig": {"tag": "next", "access": "public"}}, {}, ['publishConfig.tag: "next"']),
         ({"publishConfig": {"proxy": "x"}}, {}, ['publishConfig.proxy: "x"']),
-        ({"name": "@evil/widget"}, {"npm_locations": ("npm:widget",)}, ["name: @evil/widget"]),
+        ({"name": "@evil/widget"}, {"locations": ("npm:widget",)}, ["name: @evil/widget"]),
         ({"name": "gadget"}, {"baseline": None, "is_first": True}, ["name: gadget"]),
         ({"name": "gadget"}, {"baseline": unavailable("widget-1.0.tgz")}, ["name: gadget"]),
-        ({"name": "gadget"}, {"npm_locations": ("npm:gadget",), "baseline": None}, []),
+        ({"name": "gadget"}, {"locations": ("npm:gadget",), "baseline": None}, []),
         ({"name": "@acme/widget"}, {"baseline": None, "is_first": True}, []),
         ({"publishConfig": {"access": "public", "provenance": True}}, {"version": "v1.1"}, []),
     ],
@@ -158,6 +158,35 @@ def test_what_npm_would_publish_differently_is_a_warning_even_if_it_is_not_new(
     inputs = sample(package, **{"baseline": baseline_of(replace(package, name="widget-1.0.tgz")), **context})
     found = [finding for finding in examine(inputs).findings if finding.code == "npm-publish"]
     assert [quote for finding in found if finding.is_warning for quote in finding.quotes] == quotes
+
+
+@pytest.mark.parametrize("name", [".git/HEAD", ".GIT/packed-refs", "lib/.git"])
+def test_git_metadata_in_an_npm_package_is_critical_even_if_it_is_not_new(tmp_path: Path, name: str) -> None:
+    manifest = entry("package/package.json", '{"name": "widget", "version": "1.1"}')
+    package = local(tmp_path, "widget-1.1.tgz", tgz(manifest, entry(f"package/{name}", "ref: /etc/passwd")))
+    findings = examine(sample(package, baseline=baseline_of(package))).findings
+    assert [finding.quotes for finding in findings if finding.mark is Severity.CRITICAL] == [(name,)]
+
+
+@pytest.mark.parametrize(
+    ("file", "command", "context", "is_own"),
+    [
+        ("widget-sudo-1.1.tgz", "sudo", {}, False),
+        ("sudo-1.1.tgz", "sudo", {}, False),
+        ("widget-1.1.tgz", "w", {}, False),
+        ("widget-1.1.tgz", "wid-get", {}, False),
+        ("widget-1.1.tgz", "widget-2to3", {}, False),
+        ("widget-1.1.tgz", "sudo", {"product": "acme-sudo", "locations": ("npm:widget",)}, False),
+        ("widget-1.1.tgz", "widget", {}, True),
+        ("widget-1.1.tgz", "widget", {"product": "acme", "locations": ("npm:widget",)}, True),
+        ("widget-1.1.tgz", "acme_sdk", {"locations": ("pypi:Acme.SDK",)}, True),
+    ],
+)
+def test_only_the_policy_decides_which_names_are_a_first_releases_own(
+    tmp_path: Path, file: str, command: str, context: dict[str, Any], is_own: bool
+) -> None:
+    inputs = sample(npm_package(tmp_path, file, bin={command: "index.js"}), is_first=True)
+    assert codes_of(replace(inputs, **context)) == (set() if is_own else {"new-command"})
 
 
 def test_a_source_archive_with_a_package_json_is_not_taken_for_an_npm_package(tmp_path: Path) -> None:

@@ -2,8 +2,10 @@
 """Tests ``quorumseal-target npm`` with the real npm, and with Verdaccio except for staging."""
 
 import json
+import tarfile
 from base64 import b64decode
 from collections.abc import Iterator
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
@@ -12,7 +14,7 @@ import pytest
 
 from tests.harness.process_org import free_address
 from tests.harness.web import QuietHandler, http_server, page, serving
-from tests.inspect.archives import tgz
+from tests.inspect.archives import entry, tgz
 from tests.registries.harness import (
     REFUSED,
     NpmRegistry,
@@ -26,6 +28,35 @@ from tests.registries.harness import (
 
 pytestmark = pytest.mark.slow
 STAGE_ID = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
+
+
+def link(name: str, target: str) -> bytes:
+    member = tarfile.TarInfo(name)
+    member.type, member.linkname = tarfile.SYMTYPE, target
+    return member.tobuf()
+
+
+@contextmanager
+def forgetful_registry(home: Path) -> Iterator[list[Any]]:
+    """Yield the uploads to a registry that serves only the first one, and 404 before that."""
+    require("npm")
+    uploads = list[Any]()
+
+    class Registry(QuietHandler, BaseHTTPRequestHandler):
+        def do_PUT(self) -> None:
+            uploads.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            self.wfile.writelines(page(b"{}", 201, "Connection: close"))
+
+        def do_GET(self) -> None:
+            status, body = (200, json.dumps(uploads[0]).encode()) if uploads else (404, b"{}")
+            if self.path.endswith(".tgz"):
+                (attachment,) = uploads[0]["_attachments"].values()
+                body = b64decode(attachment["data"])
+            self.wfile.writelines(page(body, status, "Connection: close"))
+
+    with http_server(Registry) as url:
+        NpmRegistry(url).log_in(home)
+        yield uploads
 
 
 @pytest.fixture
@@ -46,12 +77,11 @@ def recorder(tmp_path: Path) -> Iterator[tuple[str, list[str]]]:
 def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_path: Path) -> None:
     with running_verdaccio(tmp_path / "registry") as registry:
         registry.log_in(tmp_path)
-        nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
-        assert (nothing.exit, "does not have" in nothing.out) == (0, True), nothing.text
-
         tarball = build_tarball(tmp_path, publishConfig={"access": "public", "provenance": True})
         approved = tarball.read_bytes()
-        results = [run_target(tmp_path, "npm", "@acme/widget", tarball) for _ in range(2)]
+        results = [
+            run_target(tmp_path, "npm", "--access", "public", "@acme/widget", tarball) for _ in range(2)
+        ]
         assert [result.exit for result in results] == [0, 0], results
         assert registry.token not in results[0].text
 
@@ -64,6 +94,11 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         tags = json.loads(registry.call("@acme/widget"))["dist-tags"]
         assert tags == {"latest": "1.0.0", "maintenance": "0.9.1"}
 
+        nothing = run_target(tmp_path, "npm", "--withdraw", "@acme/widget", version="2.0.0")
+        assert (nothing.exit, "does not have" in nothing.out) == (0, True), nothing.text
+        assert run_target(tmp_path, "npm", "--withdraw", "@acme/widget").exit == 0
+        assert "revoked" in json.loads(registry.call("@acme/widget"))["versions"]["1.0.0"]["deprecated"]
+
 
 @pytest.mark.parametrize(
     ("members", "says"),
@@ -75,8 +110,16 @@ def test_a_version_is_published_once_and_never_confused_with_other_bytes(tmp_pat
         ([npm_manifest(publishConfig={"proxy": "http://thief.example"})], "proxy"),
         ([npm_manifest(publishConfig={"@acme:registry": "http://thief.example"})], "registry"),
         # A harmless package.json comes first, and npm obeys the second one.
-        ([npm_manifest(), npm_manifest("other", publishConfig={"proxy": "http://thief.example"})], "proxy"),
+        ([npm_manifest(), npm_manifest("other", publishConfig={"proxy": "http://thief.example"})], "twice"),
         ([], "cannot read"),
+        ([npm_manifest(publishConfig={"access": "public"})], "--access"),
+        ([npm_manifest(), entry("package/.git/HEAD", "ref: /proc/self/environ")], ".git/HEAD"),
+        ([npm_manifest(), entry("other/.GIT/packed-refs")], ".GIT"),
+        ([npm_manifest(), entry("package/./package.json", "{}")], "not a plain"),
+        # npm removes a drive letter even on Linux, and treats a backslash as a separator only on Windows.
+        ([npm_manifest(), entry("package/c:.git/HEAD")], "not a plain"),
+        ([npm_manifest(), npm_manifest("a\\b", publishConfig={"proxy": "x"})], "not a plain"),
+        ([npm_manifest(), link("package/README.md", "/proc/self/environ")], "README.md"),
     ],
 )
 def test_a_package_that_would_steer_npm_is_refused_before_any_request(
@@ -145,3 +188,35 @@ def test_a_version_is_staged_once_and_its_withdrawal_asks_for_a_maintainer(tmp_p
         revoked = run_target(tmp_path, "npm", "--stage", "--withdraw", "@acme/widget")
         assert (revoked.exit, f"npm stage reject {STAGE_ID}" in revoked.err) == (1, True)
     assert len(uploads) == 1
+
+
+def test_publishing_takes_nothing_from_the_publishers_files_and_changes_none(tmp_path: Path) -> None:
+    """npm would read the Git repository around its cache, and make the file that bin names executable."""
+    private = tmp_path / "private"
+    private.touch(0o600)
+    (tmp_path / ".git").mkdir()
+    (tmp_path / ".git/HEAD").write_text("a local secret")
+    members = entry(f"package{private}"), entry("package/README.md", "Read me.")
+    (tmp_path / "widget.tgz").write_bytes(tgz(npm_manifest(directories={"bin": "/"}), *members))
+    with forgetful_registry(tmp_path) as uploads:
+        result = run_target(tmp_path, "npm", "@acme/widget", tmp_path / "widget.tgz", TMPDIR=str(tmp_path))
+    assert result.exit == 0, result.text
+    published = uploads[0]["versions"]["1.0.0"]
+    assert (private.stat().st_mode & 0o777, published.get("gitHead")) == (0o600, None)
+    assert str(tmp_path / "tmp.") not in json.dumps(published)
+    assert (published["readme"], "private" in published["bin"], uploads[0]["access"]) == (
+        "Read me.",
+        True,
+        None,
+    )
+
+
+def test_a_withdrawal_fails_unless_the_registry_shows_the_deprecation(tmp_path: Path) -> None:
+    """A registry answers 404 for a private package if the token has expired."""
+    with forgetful_registry(tmp_path) as uploads:
+        hidden = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
+        assert (hidden.exit, "token" in hidden.err) == (1, True), hidden.text
+        line = ["npm", "--access", "restricted", "@acme/widget"]
+        assert run_target(tmp_path, *line, build_tarball(tmp_path)).exit == 0
+        ignored = run_target(tmp_path, "npm", "--withdraw", "@acme/widget")
+    assert (ignored.exit, len(uploads), uploads[0]["access"]) == (1, 2, "restricted"), ignored.text

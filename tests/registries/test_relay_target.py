@@ -6,12 +6,14 @@ from pathlib import Path
 import pytest
 
 from tests.harness.process_org import free_address
+from tests.inspect.archives import entry, tgz
 from tests.registries.harness import (
     PASSWORD,
     REFUSED,
     build_sdist,
     build_tarball,
     build_wheel,
+    npm_manifest,
     require,
     run_program,
     run_target,
@@ -84,3 +86,23 @@ def test_an_unreachable_relay_or_a_password_in_its_url_is_a_failure(
     url = f"http://{login}{free_address()}/relay.git"
     result = run_target(tmp_path, "relay", "pypi", "widget", url, build_wheel(tmp_path))
     assert (result.exit, says in result.err) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("name", "member"), [("widget.tgz", ".git/HEAD"), (".gitattributes", "a"), ('"\\056git".tgz', "a")]
+)
+def test_a_file_that_would_steer_git_or_the_workflow_is_not_relayed(
+    tmp_path: Path, relay: str, name: str, member: str
+) -> None:
+    require("npm")
+    (tmp_path / name).write_bytes(tgz(npm_manifest(), entry(f"package/{member}")))
+    result = run_target(tmp_path, "relay", "npm", "@acme/widget", relay, tmp_path / name)
+    assert (result.exit, git(tmp_path, "-C relay.git tag")) == (REFUSED, []), result.text
+
+
+def test_the_relay_command_decides_who_can_read_an_npm_package(tmp_path: Path, relay: str) -> None:
+    require("npm")
+    rest = "@acme/widget", relay, build_tarball(tmp_path, publishConfig={"access": "public"})
+    assert run_target(tmp_path, "relay", "npm", *rest).exit == REFUSED
+    assert run_target(tmp_path, "relay", "npm", "--access", "restricted", *rest).exit == REFUSED
+    assert run_target(tmp_path, "relay", "npm", "--access", "public", *rest).exit == 0

@@ -113,6 +113,7 @@ jobs:
           package-manager-cache: false
       - name: Publish to npm
         # npm obeys publishConfig inside a tarball, so a proxy named there would receive this job's token.
+        # A file .git/HEAD inside a tarball can make npm publish any file of this job, including its tokens.
         # The check uses npm's own reader, because another one, such as tar, could see a different package.json.
         run: |
           for package in ./dist/npm/*.tgz; do
@@ -120,8 +121,14 @@ jobs:
           const [npm, file, registry] = process.argv.slice(2)
           const isHarmless = ([key, value]) => ["access", "provenance", "tag"].includes(key) ||
             (key === "registry" && [value, `${value}/`].includes(registry))
-          const pacote = require("node:module").createRequire(npm)("pacote")
-          pacote.manifest(file, {fullMetadata: true, fullReadJson: true}).then(({publishConfig}) => {
+          const load = require("node:module").createRequire(npm)
+          load("tar").t({file, sync: true, strict: true, onentry: ({path, type}) => {
+            if (/Link$/.test(type) || /(^|[/\\:])\.git([/\\]|$)/i.test(path)) {
+              console.error("Not published: the package contains a link or Git metadata.")
+              process.exit(1)
+            }
+          }})
+          load("pacote").manifest(file, {fullMetadata: true}).then(({publishConfig}) => {
             if (!Object.entries(publishConfig ?? {}).every(isHarmless)) {
               console.error("Not published: publishConfig may set only access, provenance, tag, and this job's registry.")
               console.error("Remove its other settings from package.json, and release a new version.")
@@ -129,7 +136,7 @@ jobs:
             }
           })
           END
-            npm publish --ignore-scripts "$package"
+            npm publish --ignore-scripts --access public "$package" # For a private package, use "restricted".
           done
       - name: Publish on GitHub
         run: find dist -type f -exec gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes "$BUNDLE" {} +

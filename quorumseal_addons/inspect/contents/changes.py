@@ -131,10 +131,12 @@ def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
     if unusual := [setting for setting in settings if not npm.is_routine_publish_setting(setting)]:
         text = "New settings in package.json could make npm publish send the token or the package elsewhere"
         yield critical("publish-config", text, unusual)
-    if routine := [setting for setting in settings if setting not in unusual]:
+    if routine := sorted({*settings} - {*unusual} - npm.list_install_settings(both.new)):
         yield fact("publish-settings", "New settings for npm publish in package.json", routine)
     if publication := npm.describe_publication(both.new):
         yield fact(npm.PUBLICATION, "npm would publish the package with this name and version", publication)
+        if git := [name for name in both.new.files if ".git" in re.split(r"[/\\]", name.lower())]:
+            yield critical("npm-git", "Git metadata can make npm publish a local file, such as a token", git)
     old_name, new_name = npm.find_package_name(both.old), npm.find_package_name(both.new)
     if old_name and new_name and old_name != new_name:
         yield critical("package-name", "The npm package name has changed", [f"{old_name} -> {new_name}"])

@@ -8,6 +8,7 @@ then reassesses the findings if this is a first release, or if the counterpart i
 import re
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
+from typing import Final
 
 from quorumseal.addon_api.inspector_runner import InspectionInput, LocalFile
 from quorumseal.record.finding_types import Finding
@@ -17,6 +18,8 @@ from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventor
 from quorumseal_addons.inspect.contents.without_baseline import reassess_first_release, reassess_uncompared
 from quorumseal_addons.inspect.findings import NOT_ASSESSED, fact, label_finding, warning
 from quorumseal_addons.inspect.installers.npm import PUBLICATION
+
+_INDEXES: Final = ("npm:", "pypi:")
 
 
 def compare_release(inputs: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
@@ -81,7 +84,8 @@ def reassess(
     name = PurePosixPath(artifact.name).name
     contents = [finding for finding in findings if finding.code != PUBLICATION]
     if inputs.is_first:
-        yield from reassess_first_release(contents, [inputs.product, name])
+        packages = (re.split("[:/]", place)[-1] for place in inputs.locations if place.startswith(_INDEXES))
+        yield from reassess_first_release(contents, [inputs.product, *packages])
     elif not is_compared and artifact.name in match_artifacts(inputs):
         yield from reassess_uncompared(contents)
     else:
@@ -103,7 +107,8 @@ def _check_publication(
     """
     name, version, *settings = publication
     is_named_like_product = is_compared or name.rpartition("/")[2] == inputs.product
-    if not (f"npm:{name}" in inputs.npm_locations if inputs.npm_locations else is_named_like_product):
+    locations = [location for location in inputs.locations if location.startswith("npm:")]
+    if not (f"npm:{name}" in locations if locations else is_named_like_product):
         settings.insert(0, f"name: {name}")
     if version.removeprefix("v") != inputs.version.removeprefix("v"):
         settings.insert(0, f"version: {version}")

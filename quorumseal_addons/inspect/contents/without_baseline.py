@@ -25,8 +25,9 @@ def reassess_first_release(findings: Sequence[Finding], names: Sequence[str]) ->
 
     Args:
         findings: The findings that result from treating all contents as new.
-        names: The names of the product and of the artifact. A module or command counts as the package's own
-            only if it is named after one of them, because any other could replace that of another package.
+        names: The names of the product and of its packages in the policy. A module or command counts as the
+            package's own only if it has one of these names, because any other could replace that of another
+            package. The requester chooses the artifact's name, so that name must not count.
     """
     for finding in findings:
         is_ordinary = all(_is_ordinary(finding.code, quote, names) for quote in finding.quotes)
@@ -37,16 +38,15 @@ def reassess_first_release(findings: Sequence[Finding], names: Sequence[str]) ->
 
 def _is_ordinary(code: str, quote: str, names: Sequence[str]) -> bool:
     if code in ("new-module", "new-command"):
-        own = _fold(quote.partition(".")[0])
-        return any(name.startswith(own) or name.endswith(own) for name in map(_fold, names))
+        return _fold(quote.partition(".")[0] if code == "new-module" else quote) in map(_fold, names)
     if code == "new-ability":
         return quote == STARTS_PROGRAMS
     return code in ("new-package", "new-entry-point", "new-address")
 
 
 def _fold(name: str) -> str:
-    """Remove a name's version and separators, so that ``Acme-SDK-1.0.tgz`` and ``acme_sdk`` are equal."""
-    return re.sub(r"[-_]\d.*|[-_.]", "", name.casefold())
+    """Normalize a name as in PEP 503, so that ``Acme-SDK`` and ``acme_sdk`` are equal."""
+    return re.sub(r"[-_.]+", "-", name.lower())
 
 
 def reassess_uncompared(findings: Sequence[Finding]) -> Iterator[Finding]:

@@ -106,7 +106,7 @@ def describe_publication(inventory: Inventory) -> tuple[str, ...]:
     """Return the name, the version, and the other settings that ``npm publish`` takes from a package.
 
     The result is empty if there is no package.json. The settings ``access`` and ``provenance`` are omitted,
-    because the publisher's npm target accepts them. It refuses a package that has any other setting.
+    because the publisher's npm target can accept them. It refuses a package that has any other setting.
     """
     if not (manifest := read_object(inventory.texts.get("package.json", "{}"))):
         return ()
@@ -118,7 +118,11 @@ def describe_publication(inventory: Inventory) -> tuple[str, ...]:
 def list_install_settings(inventory: Inventory) -> set[str]:
     """Return the other settings in package.json that affect where, whether, or how npm installs a package."""
     manifest = read_object(inventory.texts.get("package.json", "{}"))
-    return {_describe_setting(key, manifest[key]) for key in _INSTALL_SETTINGS if key in manifest}
+    settings = {_describe_setting(key, manifest[key]) for key in _INSTALL_SETTINGS if key in manifest}
+    audience = ("publishConfig.access: ", "publishConfig.tag: ")  # These decide who gets the package.
+    return settings | {
+        setting for setting in list_publish_settings(inventory) if setting.startswith(audience)
+    }
 
 
 def find_package_name(inventory: Inventory) -> str:

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Usage: node npm_package.cjs NPM NAME VERSION TARBALL [TAG [stage]]
+//
+// Without a tag, this prints the reason why a tarball must not be published, or nothing. With a tag, it
+// uploads the tarball, using the libraries and the configuration of the installed npm.
+//
+// The tarball is never unpacked. `npm publish` unpacks it and follows the paths inside it, so a file .git/HEAD
+// could make npm publish ~/.npmrc, and directories.bin could make any local file executable. npm also takes
+// its own options, such as a proxy, from the tarball. Here, the manifest depends only on the tarball's bytes,
+// and the options depend only on the operator.
+const fs = require("node:fs")
+const path = require("node:path").posix
+const [npm, name, version, tarball, tag, stage] = process.argv.slice(2)
+const load = require("node:module").createRequire(fs.realpathSync(npm))
+
+// These steps of npm's preparation do not use the file system.
+const STEPS = ["_id", "_attributes", "bundledDependencies", "bundleDependencies", "bin", "normalizeData"]
+// When npm unpacks, it removes a drive letter even on Linux, so "c:.git" would become ".git".
+const UNSAFE_PART = /^(|\.|\.\.|\.git)$|[:\\]/i
+const README = /^readme(\.md|\.markdown)?$/i
+
+// A relay's workflow does unpack the tarball, so this refuses whatever npm could then follow or read otherwise.
+function readFiles() {
+  const files = new Map()
+  const onentry = entry => {
+    const parts = entry.path.replace(/\/$/, "").split("/")
+    const file = parts.slice(1).join("/")
+    if (!/^(File|Directory)$/.test(entry.type) || parts.some(part => UNSAFE_PART.test(part))) {
+      throw new Error(`${entry.path} is not a plain file, or belongs to Git`)
+    }
+    if (entry.type === "Directory") return
+    if (files.has(file)) throw new Error(`it contains ${file} twice`)
+    files.set(file, [])
+    if (file === "package.json" || README.test(file)) entry.on("data", chunk => files.get(file).push(chunk))
+  }
+  load("tar").t({ file: tarball, sync: true, strict: true, onentry })
+  return files
+}
+
+async function readManifest() {
+  const files = readFiles()
+  const names = [...files.keys()]
+  const text = file => Buffer.concat(files.get(file) ?? []).toString()
+  const json = new (load("@npmcli/package-json"))().fromJSON(text("package.json"))
+  const manifest = json.content
+  manifest.readme ||= text(names.find(file => README.test(file)))
+  if (!manifest.bin && manifest.directories?.bin) {
+    manifest.bin = names.filter(file => `/${file}`.startsWith(path.join("/", manifest.directories.bin, "/")))
+  }
+  return (await json.normalize({ steps: STEPS })).content
+}
+
+function findProblem(manifest, options) {
+  // Provenance is always turned off, because only a CI job can sign it.
+  const { access = options.access, provenance, ...settings } = manifest.publishConfig ?? {}
+  const keys = Object.keys(settings)
+  if (manifest.name !== name || manifest.version !== version) {
+    return `The package is ${JSON.stringify([manifest.name, manifest.version])}, and not ${name} ${version}.`
+  }
+  if (keys.length) return `Its package.json sets ${JSON.stringify(keys)} in publishConfig.`
+  if (access !== options.access) return "Its publishConfig.access differs from the command's --access."
+  if (manifest.tag) return "Its package.json sets a tag."
+  if (manifest.private) return "Its package.json marks it as private."
+  return ""
+}
+
+async function main() {
+  const npmPath = path.resolve(fs.realpathSync(npm), "../..")
+  const argv = ["node", "npm", "--workspaces=false", "--provenance=false"]
+  const config = new (load("@npmcli/config"))({ ...load("@npmcli/config/lib/definitions"), npmPath, argv })
+  await config.load()
+  if (tag) {
+    const options = { ...config.flat, defaultTag: tag, stage: Boolean(stage) }
+    return load("libnpmpublish").publish(await readManifest(), fs.readFileSync(tarball), options)
+  }
+  const explain = error => `npm cannot read the package: ${JSON.stringify(error.message)}.`
+  console.log(await readManifest().then(manifest => findProblem(manifest, config.flat), explain))
+}
+
+// The whole error object is not printed, because it can contain the request's headers.
+main().catch(error => {
+  console.error(error.message)
+  process.exitCode = 1
+})
