@@ -193,9 +193,8 @@ class CoordinatorServicer:
     async def _put_artifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
         digest, chunk = check_digest(request.request), ArtifactChunk(size=request.size, data=request.data)
         require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
-        ceremony = self._state().open_ceremonies.get(digest) or await self._read(
-            slot, lambda history, _: load_ceremony(history, digest)
-        )
+        if (ceremony := self._state().open_ceremonies.get(digest)) is None:
+            ceremony = await self._read(slot, lambda history, _: load_ceremony(history, digest))
         work = partial(self._artifacts.write, slot.caller, ceremony, request.sha256, request.offset, chunk)
         return wire.PutArtifactResponse(stored=await slot.in_thread(work, self.transfer_threads))
 

@@ -98,6 +98,8 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 {jobs}
 # A target says which files of a product go where. If it has a publisher, then
 # approving a release also publishes it. Targets are public, like this policy.
+# For a container image, replace files with the repository to which CI pushes,
+# such as staging = "registry.acme.example/staging/widget".
 # [targets.widget-pypi]
 # product = "widget"
 # files = ["widget-{{version}}-*.whl", "widget-{{version}}.tar.gz"]
@@ -105,8 +107,6 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # publisher = "publisher"   # Optional. A machine with the role "publishers".
 # manual = false            # If true, wait for "quorumseal publish".
 # break_glass = false       # If true, also deliver break-glass releases.
-# For a container image, replace files with the repository to which CI pushes,
-# such as staging = "registry.acme.example/staging/widget".
 {targets}
 # The business hours that are used to calculate deadlines. Write the time zone
 # like "Europe/Berlin", and holidays like "2027-01-01".

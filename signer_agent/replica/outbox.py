@@ -29,7 +29,7 @@ from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_c
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statement_checks import is_logged, read_statement
-from quorumseal.rules.statement_notes import attachments_of
+from quorumseal.rules.statement_notes import Receipt, attachments_of
 from quorumseal.wire.transport import Transport
 from signer_agent.replica.attachments import find_attachments, store_attachments
 from signer_agent.replica.errors import corrupted_replica_error, is_transient
@@ -102,12 +102,15 @@ class Outbox:
                 self._forget(item)
 
     def send(self, item: OutboxItem, transport: Transport) -> None:
-        """Submit a statement. A permanent error discards the statement, unless it is a rejection."""
+        """Submit a statement. A permanent error discards the statement, except for a rejection or receipt.
+
+        Those two are kept, because a coordinator could otherwise hide them by claiming that they are invalid.
+        """
         attachments = find_attachments(self._database, attachments_of(item.statement))
         try:
             transport.submit(item.envelope, list(attachments.values()))
         except QuorumsealError as error:
-            if not is_transient(error) and not isinstance(item.statement, Rejection):
+            if not is_transient(error) and not isinstance(item.statement, Rejection | Receipt):
                 self._forget(item)
             raise
 

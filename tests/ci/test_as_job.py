@@ -55,7 +55,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
         ("file --as-job host:1 --role release", "a.b.c", "can add only --evidence"),
         ("file --as-job host:1 --waive tests", "a.b.c", "can add only --evidence"),
-        ("--print-audience", "", "A CI job must give a release with files"),
+        ("--print-audience", "", "A CI job needs a release and files"),
     ],
 )
 def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: str, says: str) -> None:

@@ -308,10 +308,9 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
     first = acme.ask({TOKEN_FILE: token})
     acme.people.org.reject(acme.people.org.reject(first, "carol"), "dan")
     acme.ask({TOKEN_FILE: token})
-    assert (
-        "carol and dan rejected an earlier request for this version"
-        in acme.people.refused("alice", "approve widget@1.0 --yes").text
-    )
+    text = acme.people.refused("alice", "approve widget@1.0 --yes").text
+    for name in ("carol", "dan"):
+        assert f"! {name} rejected an earlier request for this version" in text
     assert not acme.machine_approves()
 
 

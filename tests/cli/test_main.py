@@ -161,4 +161,4 @@ def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Pa
         while b"\n" not in shown:
             shown += os.read(terminal, 999)
     os.close(terminal)
-    assert (process.returncode, shown.decode().rpartition("GB")[2]) == (130, "\r\x1b[K✗ Interrupted.\r\n")
+    assert (process.returncode, shown.decode().rpartition("MB")[2]) == (130, "\r\x1b[K✗ Interrupted.\r\n")

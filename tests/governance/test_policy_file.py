@@ -112,7 +112,7 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         (
             "[root]",
             "[witnesses]\nthreshold = 6\n[root]",
-            "only 5 of the witnesses would have keys, so no bundle",
+            "only 5 of the witnesses would have keys, so no release",
         ),
         ('requesters = ["managers"]', "requesters = []", "No one could request a release"),
         ("{ everyone = 2 }", "{ everyone = 6 }", "Too few signers could approve a revocation"),

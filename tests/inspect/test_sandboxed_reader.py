@@ -182,7 +182,7 @@ def test_files_tell_what_people_cannot_read_and_who_runs_them() -> None:
     assert [name for name, file in files.items() if file.is_set_uid] == ["c", "e", "g"]
     assert files["f"].link == "a.js"
     assert inventory.addresses == {"a.example"}
-    assert inventory.abilities == {"runs text as code"}
+    assert inventory.abilities == {"runs text as code", "contacts a fixed network address"}
 
 
 def test_a_zero_byte_hides_nothing_that_follows_it() -> None:

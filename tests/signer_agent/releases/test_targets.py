@@ -191,3 +191,25 @@ def test_an_organization_without_a_publisher_never_waits(people: CliOrg) -> None
     people.run("alice", "approve widget@1.0 --yes")
     assert "The publisher" not in people.run("carol", "approve widget@1.0 --yes").text
     assert "wait" not in people.link.calls
+
+
+def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: CliOrg) -> None:
+    def refuse_receipts(envelope: Envelope) -> None:
+        if Receipt.TYPE.encode() in envelope.payload:
+            raise QuorumsealError("format.unknown")
+        people.link.take_now(envelope)
+
+    request = people.org.release()
+    people.org.release(action="revoke")
+    outcome = DeliveryOutcome.NOT_WITHDRAWN
+    receipt = Receipt(
+        signer="pub", signed_at=people.org.now, request=request.digest, target=PYPI.name, outcome=outcome
+    )
+    people.laptops.synced("pub").outbox.add(sign(receipt, "pub"), ())
+    people.link.take = refuse_receipts
+    people.run("pub", "agent run --once")
+    assert people.org.state.unconfirmed
+    people.link.take = people.link.take_now
+    people.run("pub", "agent run --once")
+    assert people.org.ceremony_state_of(request).declarations(Receipt)
+    assert not people.org.state.unconfirmed

@@ -266,7 +266,8 @@ def test_a_registry_that_is_down_gets_three_attempts_and_no_token_leaks(
     )
     output = site.home.directory / "publish/index/output.log"
     assert output.read_text().count("pypi-42secret") == 3
-    assert f"The command exited with code 7. Its output is in {output}" in site.text
+    assert "The command exited with code 7. Its output is in" in site.text
+    assert str(output) in site.text.replace(" ", "")  # The screen wraps a path that is longer than a line.
     assert "42secret" not in site.text + "".join(capfd.readouterr())
     others = (path for path in site.home.directory.rglob("*") if path.is_file() and path != output)
     assert not any(b"42secret" in path.read_bytes() for path in others)

@@ -211,7 +211,7 @@ def test_random_kills_lose_no_release_and_start_no_forbidden_upload(
         wait_until(lambda: team.is_idle(*valid, *revoked))
     states = team.states(*valid, *revoked)
     print(dict(kills), dict(Counter(map(str, states.values()))))  # noqa: T201 - pytest shows this after a failure
-    assert (states.keys(), states["1.0"]) == ({*valid, *revoked}, "needs-publish")
+    assert (set(states), states["1.0"]) == ({*valid, *revoked}, "needs-publish")
     assert {states[version] for version in valid} <= {"delivered", "needs-publish"}
     assert {states[version] for version in revoked} <= {"withdrawn", "skipped"}
     for file in (team.registry / "down").iterdir():

@@ -39,6 +39,7 @@ const SETTINGS = [
 const TARGETS = optional(listOf({
   name: NAME, product: NAME, files: listOf(/^[!-~]+$/, 100), location: optional(/^[!-~]{1,300}$/), publisher: optional(NAME),
   manual: optional(flag => typeof flag == 'boolean'), break_glass: optional(flag => typeof flag == 'boolean'),
+  staging: optional(/^[!-~]{1,300}$/),
 }, Infinity))
 const UPGRADE = 'The approval page cannot read all of the request or the policy. Ask whoever hosts the page to upgrade it'
 
