@@ -97,7 +97,7 @@ def _find_inspection_gaps(both: _Comparison) -> Iterator[Finding]:
         yield critical(
             "baseline-unreadable", f"Cannot fully inspect the previous release: {both.old.incomplete}"
         )
-    unread = (*new.unread, *npm.find_unreadable_manifests(new))
+    unread = (*new.unread, *npm.find_unreadable_manifests(new), *python.find_unreadable_manifests(new))
     for code, text, names in (
         ("unread-files", "Unreadable files that control which code runs automatically", unread),
         (

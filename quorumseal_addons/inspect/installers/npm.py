@@ -23,7 +23,10 @@ _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)packag
 _install_hook: Final = partial(ExecutionHook, when=AT_INSTALLATION, is_install_script=True)
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _DEPENDENCY_KEYS: Final = ("peerDependencies", "dependencies", "optionalDependencies")
-_ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
+_ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL | re.IGNORECASE)
+_URL_OR_REPOSITORY: Final = re.compile(r"\w[\w+.@-]*[:/]")
+_NOT_A_VERSION: Final = re.compile(r"^\.|[/\\:]|\.(?:tgz|tar.gz|tar)$", re.IGNORECASE)
+"""Matches everything that npm-package-arg does not look up in the registry as a version, range, or tag."""
 _ROUTINE_PUBLISH_SETTING: Final = re.compile(
     r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false) )""",
     re.VERBOSE,
@@ -176,8 +179,14 @@ def list_dependencies(inventory: Inventory) -> Iterator[tuple[str, str]]:
             for name, version in as_object(manifest.get(part)).items():
                 alias = _ALIAS.fullmatch(str(version))
                 if part != "peerDependencies" or name not in optional:
-                    yield (alias[1], f"{alias[2]} as {name}") if alias else (name, str(version))
+                    yield (alias[1], f"{alias[2]} as {name}") if alias else (name, _mark_path(str(version)))
     yield from ((name, address) for name, address in locked if address not in ("", registry))
+
+
+def _mark_path(source: str) -> str:
+    """Add the ``file:`` that npm implies in ``.lib`` or ``lib.tgz``, which could pass for a version."""
+    is_path = _NOT_A_VERSION.search(source) and not _URL_OR_REPOSITORY.match(source)
+    return f"file:{source}" if is_path else source
 
 
 def find_registry(inventory: Inventory) -> str:
@@ -207,7 +216,7 @@ def find_entry_points(inventory: Inventory) -> set[str]:
     manifest = read_object(inventory.texts.get("package.json", "{}"))
     exported = manifest.get("exports")
     parts = [manifest.get(name) for name in ("main", "module", "browser")]
-    parts += [as_object(exported).get(".", exported), [*as_object(manifest.get("bin")).values()]]
+    parts += [as_object(exported).get(".", exported), [path for _, path in _list_commands(inventory)]]
     found = set[str]()
     while parts:
         part = parts.pop()
@@ -224,12 +233,30 @@ def find_entry_points(inventory: Inventory) -> set[str]:
 
 def find_commands(inventory: Inventory) -> set[str]:
     """Return the names of the commands that npm installs on the ``PATH``."""
+    return {_clean_path(name).rpartition("/")[2] for name, _ in _list_commands(inventory)} - {""}
+
+
+def _list_commands(inventory: Inventory) -> list[tuple[str, str]]:
+    """Return the declared name and the file of each command in ``bin`` or ``directories.bin``."""
     manifest = read_object(inventory.texts.get("package.json", "{}"))
-    commands = manifest.get("bin")
-    if isinstance(commands, str):
-        return {str(manifest.get("name", "")).rpartition("/")[2]}
+    declared = manifest.get("bin")
+    if isinstance(declared, str):
+        declared = {str(manifest.get("name", "")): declared}
+    elif isinstance(declared, list):
+        declared = {path: path for path in declared if isinstance(path, str)}
+    commands = [(name, _clean_path(str(path))) for name, path in as_object(declared).items()]
+    # npm can discard invalid entries and fall back to the directory, so only a valid entry overrides it.
+    is_overridden = any(
+        re.fullmatch(r"[\w@][\w/-]*", name) and isinstance(path, str) and _clean_path(path) in inventory.files
+        for name, path in as_object(declared).items()
+    )
     directory = as_object(manifest.get("directories")).get("bin")
-    if commands or not isinstance(directory, str):
-        return set(as_object(commands))
-    inside = normpath(directory).strip("./") + "/"
-    return {name.rpartition("/")[2] for name in inventory.files if name.startswith(inside)}
+    if directory and isinstance(directory, str) and not is_overridden:
+        inside = f"{_clean_path(directory)}/".lstrip("/")
+        commands += [(name, name) for name in inventory.files if _clean_path(name).startswith(inside)]
+    return commands
+
+
+def _clean_path(path: str) -> str:
+    """Resolve a path inside the package as npm does, which treats a backslash or a colon as a slash."""
+    return normpath("/" + re.sub(r"[\\:]", "/", path)).lstrip("/")

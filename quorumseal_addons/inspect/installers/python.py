@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Determines what Python and pip run and download for a wheel or a source distribution."""
 
+import configparser
 import re
 import tomllib
 from collections.abc import Iterator
 from functools import partial
+from io import StringIO
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
@@ -16,7 +18,7 @@ _AT_START: Final = re.compile(
 )
 _IMPORT_LINE: Final = re.compile(r"^import[ \t]", re.MULTILINE)
 _METADATA: Final = re.compile(r"(?:[^/]+\.dist-info/)?(?:METADATA|PKG-INFO)")
-_MAX_TOML_CHARS: Final = 30_000  # tomllib can take quadratic time on malicious input.
+_MAX_MANIFEST_CHARS: Final = 30_000  # Both parsers can take quadratic time on malicious input.
 _FROM_SOURCE: Final = "when the package is installed from source"
 _source_install_hook: Final = partial(ExecutionHook, when=_FROM_SOURCE, is_install_script=True)
 _BUILD_HOOK: Final = re.compile(
@@ -26,14 +28,9 @@ _PLAIN_BACKEND: Final = re.compile(
     r"build-backend = (?:setuptools\.build_meta|hatchling\.build|flit_core\.buildapi)"
 )
 """Matches build settings that only select a backend which runs none of the package's code by default."""
+_MAX_REFERENCES: Final = 20  # The number of interpolations, such as %(name)s, in setup.cfg.
 _MAX_HOOK_DEPTH: Final = 7
 _MAX_PLACE_CHARS: Final = 100
-_SETTINGS_HOOK: Final = re.compile(
-    r"^(cmdclass|command[-_]packages)[ \t]*[=:](.*(?:\n[ \t].*)*)", re.MULTILINE
-)
-_SETTINGS_REQUIRE: Final = re.compile(
-    r"^(?:install|setup)_requires[ \t]*[=:](.*(?:\n[ \t].*)*)", re.MULTILINE
-)
 _SETUP_REQUIRES: Final = re.compile(r"(?:install|setup)_requires[ \t]*=[ \t]*[\[(]([^\])]*)")
 # pip reads metadata with Python's email parser, which accepts any case, folded lines, and any line ending.
 _REQUIRES: Final = re.compile(r"^Requires-Dist:(.*(?:\n[ \t].*)*)", re.MULTILINE | re.IGNORECASE)
@@ -97,8 +94,8 @@ def find_dependencies(inventory: Inventory) -> dict[str, str]:
         as_object(project.get("project")).get("dependencies"),
     ):
         lines += _list_texts(value)
-    for block in _SETTINGS_REQUIRE.findall(inventory.texts.get("setup.cfg", "")):
-        lines += block.splitlines()
+    for _, block in _list_setup_options(inventory, "install_requires", "setup_requires"):
+        lines += block.splitlines() if "\n" in block else block.split(";")
     for block in _SETUP_REQUIRES.findall(inventory.texts.get("setup.py", "")):
         lines += re.findall(r"[\"']([^\"']+)", block)
     found = list(filter(None, (_REQUIREMENT.match(line.strip()) for line in lines)))
@@ -111,14 +108,49 @@ def _name_requirement(name: str, rest: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower() + (" (optional)" if _FOR_EXTRA.fullmatch(rest) else "")
 
 
-def _read_project(inventory: Inventory) -> dict[str, object]:
-    text = inventory.texts.get("pyproject.toml", "")
-    if len(text) > _MAX_TOML_CHARS:
-        return {"build-system": {"requires": ["pyproject.toml-is-too-large-to-read"]}}
+def find_unreadable_manifests(inventory: Inventory) -> Iterator[str]:
+    """Yield pyproject.toml and setup.cfg if they are too large or cannot be parsed.
+
+    An installer may still accept such a file, so an attacker could use padding or newer syntax to hide a
+    setting that runs code.
+    """
+    for name, parse in (("pyproject.toml", _parse_project), ("setup.cfg", _parse_setup_options)):
+        if parse(inventory.texts.get(name, "")) is None:
+            yield name
+
+
+def _parse_project(text: str) -> dict[str, object] | None:
     try:
-        return tomllib.loads(text)
+        return tomllib.loads(text) if len(text) <= _MAX_MANIFEST_CHARS else None
     except (ValueError, RecursionError):
-        return {}
+        return None
+
+
+def _read_project(inventory: Inventory) -> dict[str, object]:
+    return _parse_project(inventory.texts.get("pyproject.toml", "")) or {}
+
+
+def _parse_setup_options(text: str) -> list[tuple[str, str, str]] | None:
+    """Return the section, name, and value of each option as setuptools reads it, or None if that fails."""
+    if len(text) > _MAX_MANIFEST_CHARS:
+        return None
+    parser = configparser.ConfigParser()
+    parser.optionxform = str  # type: ignore[method-assign, assignment]
+    try:
+        parser.read_file(StringIO(text, newline=None))
+        # Each reference can lead to all the others, so nested references can expand exponentially.
+        if text.count("%(") > _MAX_REFERENCES:
+            return None
+        return [(section, *option) for section in parser.sections() for option in parser.items(section)]
+    except (configparser.Error, AttributeError):  # Some invalid continuation lines cause an AttributeError.
+        return None
+
+
+def _list_setup_options(inventory: Inventory, *names: str) -> Iterator[tuple[str, str]]:
+    """Yield the place and value of the named options in any section of setup.cfg, or of all its options."""
+    for section, name, value in _parse_setup_options(inventory.texts.get("setup.cfg", "")) or ():
+        if not names or name.lower().replace("-", "_") in names:
+            yield f"[{section}] {name}", value
 
 
 def _list_texts(value: object) -> list[str]:
@@ -131,7 +163,8 @@ def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
     """Yield the settings, other than setup.py, that make a build run code from the source distribution."""
     project = _read_project(inventory)
     build = as_object(project.get("build-system"))
-    if directory := " ".join(_list_texts(build.get("backend-path"))):
+    if directories := _list_texts(build.get("backend-path")):
+        directory = " ".join(path or "." for path in directories)
         module = " ".join(_list_texts(build.get("build-backend"))).partition(":")[0].replace(".", "/")
         yield _source_install_hook(place="build-backend", command=f"{directory}/{module}.py")
     pending: list[tuple[str, object]] = [("tool", project.get("tool"))]
@@ -142,7 +175,7 @@ def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
             yield _source_install_hook(place=place, command=command)
         elif place.count(".") < _MAX_HOOK_DEPTH:
             pending += ((f"{place}.{name}", child) for name, child in as_object(value).items())
-    for name, value in _SETTINGS_HOOK.findall(inventory.texts.get("setup.cfg", "")):
+    for name, value in _list_setup_options(inventory, "cmdclass", "command_packages"):
         yield _source_install_hook(place=f"setup.cfg: {name}", command=" ".join(value.split()))
 
 
@@ -163,7 +196,8 @@ def _list_build_settings(inventory: Inventory) -> Iterator[str]:
             pending += ((place, item) for item in value)
         else:
             yield f"{place} = {value}"
-    yield from (line.strip() for line in inventory.texts.get("setup.cfg", "").splitlines() if "attr:" in line)
+    options = _list_setup_options(inventory)
+    yield from (f"{name} = {' '.join(value.split())}" for name, value in options if "attr:" in value)
 
 
 def find_commands(inventory: Inventory) -> set[str]:
