@@ -17,6 +17,10 @@ from quorumseal_addons.inspect.formats.decompression import AmbiguousArchiveErro
 
 _WHEEL_DIRECTORY: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
+_INSTALL_MANIFEST: Final = re.compile(
+    r"(?:(?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/)?"
+    r"(package\.json|binding\.gyp|setup\.py|setup\.cfg|pyproject\.toml)"
+)
 _WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|headers|data)/)?(.*)", re.DOTALL)
 _SCHEME_DIRECTORIES: Final = {"scripts": "bin/", "headers": "headers/"}
 _PLAIN_DATA_DIRECTORIES: Final = ("share/", "etc/")
@@ -89,6 +93,12 @@ def find_case_collisions(names: Iterable[str], deciding: Iterable[str]) -> set[s
     """Return the names that collide with one of the ``deciding`` names on a case-insensitive file system."""
     wanted = {_fold(name): name for name in deciding}
     return {name for name in names if wanted.get(_fold(name), name) != name}
+
+
+def is_disguised_manifest(name: str) -> bool:
+    """Return whether only a case-insensitive file system would make an installer read or run this file."""
+    match = _INSTALL_MANIFEST.fullmatch(_fold(name))
+    return match is not None and not name.endswith(match[1])
 
 
 def _fold(name: str) -> str:
