@@ -279,7 +279,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     approval["with"]["published"] = f"{site.address}/published"
     assert machine.run_job(job).returncode == 0
     *_, npm, github, pypi = machine.read("did").splitlines()
-    assert npm == "npm publish --ignore-scripts ./dist/npm/*.tgz"
+    assert npm == "npm publish --ignore-scripts --access public ./dist/npm/*.tgz"
     assert pypi == "pypa/gh-action-pypi-publish"
     assert re.fullmatch(
         r"gh release create v1.0 .* \S+/widget@1.0.quorumseal.json dist/widget.tar.gz", github
