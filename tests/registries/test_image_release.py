@@ -8,11 +8,14 @@ import shutil
 import stat
 from base64 import b64encode
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests.ci.harness.oidc_job import add_job, run_job
 from tests.harness.database_org import eventually
+from tests.harness.oidc_issuer import FakeOidcIssuer, issuing
 from tests.harness.process_org import CommandResult, ProcessOrg, free_address
 from tests.inspect.archives import entry, tar
 from tests.registries.harness import PASSWORD, PROGRAMS, run_program, serving
@@ -92,23 +95,34 @@ def host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
         yield address.replace("127.0.0.1", "localhost")
 
 
+@pytest.fixture
+def issuer() -> Iterator[FakeOidcIssuer]:
+    with issuing() as running:
+        yield running
+
+
 def test_an_image_goes_from_staging_through_approvals_to_crane_pull_and_is_withdrawn(
-    team: ProcessOrg, host: str
+    team: ProcessOrg, host: str, issuer: FakeOidcIssuer
 ) -> None:
     require("cosign")
     login = {"auths": {host: {"auth": b64encode(f"acme:{PASSWORD}".encode()).decode()}}}
-    for machine in ("alice", "bob", "carol", "publisher", "consumer"):  # The coordinator has no login.
+    # The coordinator has no login.
+    for machine in ("alice", "bob", "carol", "runner", "publisher", "consumer"):
         (team.computer(machine) / ".docker").mkdir()
         (team.computer(machine) / ".docker/config.json").write_text(json.dumps(login))
     set_up_publisher(team, "publish-images.md", {"registry.acme.example": host})
-    team.allow_registry(host, "bob", "carol")
+    address = add_job(team, issuer)
+    team.allow_registry(host, "alice", "bob", "carol")
     staged, image = f"{host}/staging/widget:build-417", f"{host}/widget:1.0"
     (team.computer("alice") / "layer.tar").write_bytes(tar(entry("data.txt", os.urandom(3 << 20).hex())))
     check(team, "alice", f"crane append --oci-empty-base -f layer.tar -t {staged}")
     check(team, "alice", f"crane mutate --user 1000 --set-platform linux/amd64 {staged}")
     digest = check(team, "alice", f"crane digest {staged}")
 
-    team.run("alice", f"request widget@1.0 --image {staged} --yes")
+    line = f"request widget@1.0 --image {staged} --as-job {address}"
+    requested = run_job(team, "github", line, partial(issuer.mint, version="1.0"))
+    assert requested.exit == 0, requested.text
+    team.run("alice", "approve widget@1.0 --yes")
     team.run("bob", "approve widget@1.0 --yes")
     assert shell(team, "consumer", f"crane digest {host}/widget@{digest}").exit != 0
     team.run("carol", "approve widget@1.0 --yes")

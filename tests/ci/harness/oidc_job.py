@@ -12,7 +12,11 @@ from tests.harness.web import page, serving
 
 def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     """Create acme, where a push by alice requests a release. Return the address for --as-job."""
-    team.create_organization()
+    return add_job(team.create_organization(), issuer)
+
+
+def add_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
+    """Let a push by alice request a release in an existing organization. Return the address for --as-job."""
     line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
     how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
     joined = team.run(OPERATOR, f"join {line} {how} --json")
