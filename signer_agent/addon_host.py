@@ -16,8 +16,11 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
+from quorumseal.wire.artifact_transfer import download_artifact
 from quorumseal.wire.transfer_files import Item
+from quorumseal.wire.transport import CoordinatorTimeBudget
 from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.replica.errors import explain
 
 add_host_options = add_agent_options
 
@@ -78,6 +81,30 @@ class AgentAddOnHost:
     @contextmanager
     def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, LogHistory]]:
         yield self._agent.sync(wait_seconds=wait_seconds), self._agent.history
+
+    def stored_log(self) -> tuple[LogState, LogHistory]:
+        return self._agent.state, self._agent.history
+
+    def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
+        try:
+            with self._limited_agent(seconds) as agent:
+                agent.sync()
+        except QuorumsealError as error:
+            return explain(error, self._agent.home.option)
+        finally:
+            self._agent.refresh()
+        return None
+
+    def download(self, digest: str, path: Path, *, max_bytes: int, seconds: float) -> None:
+        with self._limited_agent(seconds) as agent:
+            sha256 = bytes.fromhex(digest.removeprefix("sha256:"))
+            download_artifact(agent.transport, sha256, str(path), room=max_bytes)
+
+    def _limited_agent(self, seconds: float) -> Agent:
+        """Open a separate agent with its own time limit, so that a coordinator cannot stall the add-on."""
+        agent = self._agent_factory()
+        agent.time_budget = CoordinatorTimeBudget(seconds)
+        return agent
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         return self._agent.attachments(digests)

@@ -84,6 +84,15 @@ class AgentHost(AddOnHost, Protocol):
         The response is empty if the service has no answer within ``wait_seconds``.
         """
 
+    def stored_log(self) -> tuple[LogState, LogHistory]:
+        """Return the state and history in the agent's replica, without contacting the coordinator."""
+
+    def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
+        """Update the replica within a time limit, and return the error instead of raising it."""
+
+    def download(self, digest: str, path: Path, *, max_bytes: int, seconds: float) -> None:
+        """Make ``path`` the file with this digest from the coordinator's storage, or raise an error."""
+
     def entries(self, position: int) -> Iterator[bytes]:
         """Yield the log entries from ``position`` onward, as of the most recent call to ``log``."""
 
