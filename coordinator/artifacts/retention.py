@@ -2,12 +2,16 @@
 """Derives from the log which files the coordinator must keep. All other files can be deleted."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
+from coordinator.log.head import load_head
+from coordinator.membership.store import load_membership
+from coordinator.storage.storage import Storage
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
@@ -15,6 +19,7 @@ from quorumseal.rules.approval_renewal import find_interrupted
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_settings import PolicySettings, settings_of
 from quorumseal.rules.release_validity import Validity, validity_of
 
 _KEPT_BASELINES: Final = 2
@@ -36,6 +41,24 @@ def find_unapproved(state: LogState, history: LogHistory, *, at: datetime) -> di
     for ceremony in (*interrupted, *state.open_ceremonies.values()):
         found[ceremony.request.signer] += hashes_of(ceremony.request)
     return found
+
+
+def shipped_hashes(policies: Iterable[Policy]) -> set[bytes]:
+    """Return the hashes of the ``shipped.txt`` files that these policies name."""
+    digests = (found.shipped for found in map(settings_of, policies) if isinstance(found, PolicySettings))
+    return {bytes.fromhex(digest.removeprefix("sha256:")) for digest in digests if digest}
+
+
+def find_shipped_lists(storage: Storage, state: LogState) -> set[bytes]:
+    """Return the hashes of the ``shipped.txt`` files that the active policy and the proposals name.
+
+    Both are read from one snapshot. Adopting a proposal deletes it, and ``state`` may not show the new policy
+    yet, so the file would otherwise seem to be unused for a moment.
+    """
+    with storage.reading() as transaction:
+        newer = load_head(transaction) if transaction.size > state.size else None
+        proposed = [stored.proposal.policy for stored in load_membership(transaction).proposals.values()]
+    return shipped_hashes([(newer.state if newer else state).policy, *proposed])
 
 
 class ApprovedFiles:

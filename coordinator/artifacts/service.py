@@ -10,6 +10,9 @@ The main threat is a full disk, which would stop vetoes and revocations. Three r
 
 A partial upload is the file ``partial/UPLOADER/REQUEST.HASH``, which no other uploader can corrupt. It moves
 to the store only after its hash has been verified.
+
+The store also keeps each ``shipped.txt`` that the active policy or a proposal names. These files need no
+quota, because they are small, and each administrator can have only a few proposals.
 """
 
 import hashlib
@@ -17,13 +20,19 @@ import logging
 import shutil
 import threading
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from coordinator.artifacts.retention import ApprovedFiles, find_unapproved, hashes_of
+from coordinator.artifacts.retention import (
+    ApprovedFiles,
+    find_shipped_lists,
+    find_unapproved,
+    hashes_of,
+    shipped_hashes,
+)
 from coordinator.artifacts.store import ArtifactStore, DirectoryStore
 from coordinator.membership.members import Caller
 from coordinator.process.limits import MIB
@@ -31,7 +40,9 @@ from coordinator.process.threads import Worker
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
+from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_state import LogState
 from quorumseal.wire.artifact_transfer import CHUNK_BYTES, MAX_FILE_BYTES
 from quorumseal.wire.transport import ArtifactChunk
 
@@ -79,9 +90,13 @@ class ArtifactService:
         self._last_chunk_at: dict[str, datetime] = {}
         self.sweeper = Worker("artifact cleanup", self.sweep)
 
-    def read(self, caller: Caller, digest: bytes, offset: int) -> ArtifactChunk:
-        """Return one chunk of a file. Auditors get none, because the operator alone can invite them."""
-        require(caller.is_listed, "storage.not_allowed")
+    def read(self, caller: Caller, state: LogState, digest: bytes, offset: int) -> ArtifactChunk:
+        """Return one chunk of a file.
+
+        The operator alone can invite auditors, so they get only the active policy's ``shipped.txt``. A
+        proposal is not enough, because one administrator could name an unreleased artifact in it.
+        """
+        require(caller.is_listed or digest in shipped_hashes([state.policy]), "storage.not_allowed")
         with _reporting_failures():
             chunk = self._store.read(digest, offset, CHUNK_BYTES)
         if chunk is None:
@@ -101,9 +116,37 @@ class ArtifactService:
         require(digest in hashes_of(request), "storage.unnamed")
         require(offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.file_size")
         partial = self._partials / uploader / f"{request.digest.removeprefix('sha256:')}.{digest.hex()}"
-        with self._uploader_locks[uploader], _reporting_failures():
+        self._last_chunk_at[request.digest] = self._writer.clock.now()
+        return self._append(
+            partial,
+            digest,
+            offset,
+            chunk,
+            lambda rest: self._check_quotas(ceremony, digest, partial, chunk.size, rest),
+        )
+
+    def write_shipped(
+        self, caller: Caller, state: LogState, digest: bytes, offset: int, chunk: ArtifactChunk
+    ) -> int:
+        """Like ``write``, but for an administrator's upload of a ``shipped.txt``, which no request names."""
+        require(caller.is_in_root, "storage.not_allowed")
+        require(digest in find_shipped_lists(self._writer.storage, state), "storage.unnamed")
+        require(offset + len(chunk.data) <= chunk.size <= MAX_SHIPPED_BYTES, "limit.size")
+        partial = self._partials / caller.name / f"shipped.{digest.hex()}"
+        self._swept = None  # Delete the lists of evicted proposals first, so that they cannot pile up.
+        return self._append(partial, digest, offset, chunk, lambda _: None)
+
+    def _append(
+        self,
+        partial: Path,
+        digest: bytes,
+        offset: int,
+        chunk: ArtifactChunk,
+        check_quotas: Callable[[int], None],
+    ) -> int:
+        """Append an authorized chunk. ``check_quotas`` receives the number of missing bytes."""
+        with self._uploader_locks[partial.parent.name], _reporting_failures():
             self.sweep()
-            self._last_chunk_at[request.digest] = self._writer.clock.now()
             if digest in self._sizes and self._is_intact(digest):
                 return chunk.size
             received = partial.stat().st_size if partial.exists() else 0
@@ -112,7 +155,9 @@ class ArtifactService:
                 return 0
             for directory in (self._settings.directory, self._partials, partial.parent):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self._check_room(ceremony, digest, partial, chunk.size, chunk.size - received)
+            check_quotas(rest := chunk.size - received)
+            free = shutil.disk_usage(partial.parent).free
+            require(free - rest >= self._settings.min_free_mib * MIB, "storage.full")
             with partial.open("ab") as file:
                 received += file.write(chunk.data if offset == received else b"")
             if received == chunk.size:
@@ -141,8 +186,10 @@ class ArtifactService:
                 self._approved = self._approved_files.find(state, history, at=state.witness_state.at)
                 self._unapproved = find_unapproved(state, history, at=state.witness_state.at)
             sizes = self._store.list()
+            lists = find_shipped_lists(self._writer.storage, state)
             needed = self._approved.union(
-                *(self._within_quota(files, sizes) for files in self._unapproved.values())
+                (digest for digest in lists if sizes.get(digest, 0) <= MAX_SHIPPED_BYTES),
+                *(self._within_quota(files, sizes) for files in self._unapproved.values()),
             )
             for digest in sizes.keys() - needed:
                 self._store.delete(digest)
@@ -168,7 +215,7 @@ class ArtifactService:
             if room >= 0:
                 yield digest
 
-    def _check_room(
+    def _check_quotas(
         self, ceremony: CeremonyState, digest: bytes, partial: Path, size: int, rest: int
     ) -> None:
         settings, request = self._settings, ceremony.request
@@ -179,7 +226,6 @@ class ArtifactService:
             unapproved += rest + sum(path.stat().st_size for path in partial.parent.iterdir())
         require(in_release <= settings.max_release_mib * MIB, "storage.release_size")
         require(unapproved <= settings.max_unapproved_mib * MIB, "storage.quota")
-        require(shutil.disk_usage(partial.parent).free - rest >= settings.min_free_mib * MIB, "storage.full")
 
     def _total(self, digests: Iterable[bytes]) -> int:
         return sum(self._sizes.get(digest, 0) for digest in set(digests))

@@ -191,16 +191,20 @@ class CoordinatorServicer:
         return response
 
     async def _put_artifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
-        digest, chunk = check_digest(request.request), ArtifactChunk(size=request.size, data=request.data)
+        chunk, state = ArtifactChunk(size=request.size, data=request.data), self._state()
         require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
-        if (ceremony := self._state().open_ceremonies.get(digest)) is None:
-            ceremony = await self._read(slot, lambda history, _: load_ceremony(history, digest))
-        work = partial(self._artifacts.write, slot.caller, ceremony, request.sha256, request.offset, chunk)
+        if not request.request:
+            write = partial(self._artifacts.write_shipped, slot.caller, state)
+        else:
+            if (ceremony := state.open_ceremonies.get(digest := check_digest(request.request))) is None:
+                ceremony = await self._read(slot, lambda history, _: load_ceremony(history, digest))
+            write = partial(self._artifacts.write, slot.caller, ceremony)
+        work = partial(write, request.sha256, request.offset, chunk)
         return wire.PutArtifactResponse(stored=await slot.in_thread(work, self.transfer_threads))
 
     async def _get_artifact(self, request: wire.GetArtifactRequest, slot: ConcurrencySlot) -> Message:
         require(len(request.sha256) == HASH_SIZE, "message.malformed")
-        work = partial(self._artifacts.read, slot.caller, request.sha256, request.offset)
+        work = partial(self._artifacts.read, slot.caller, self._state(), request.sha256, request.offset)
         chunk = await slot.in_thread(work, self.transfer_threads)
         return wire.GetArtifactResponse(size=chunk.size, data=chunk.data)
 

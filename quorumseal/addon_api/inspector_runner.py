@@ -81,7 +81,7 @@ class InspectionInput(JsonObject):
     is_first: bool = False
     """Whether this is the product's first release. A later release can also lack a baseline."""
     locations: tuple[str, ...] = ()
-    """The locations of the product's targets in the policy, such as ``npm:widget``."""
+    """The locations of the product's targets in the policy, such as ``npm:widget``, without registry URLs."""
     memory: str | None = None
     """The inspectors' cache directory. The agent does not search for a baseline artifact that is cached."""
     fetch: tuple[str, ...] = ()

@@ -285,6 +285,7 @@ def _compare_simple_settings(was: PolicySettings, now: PolicySettings) -> Iterat
     old, new = was.sources or (), now.sources or ()
     yield from _changed("sources", old, new, weakens=not {*old} <= {*new})
     yield from _changed("status_url", was.status_url or "none", now.status_url or "none", weakens=True)
+    yield from _changed("shipped", was.shipped or "none", now.shipped or "none", weakens=True)
     yield from _changed("demo", was.drill, now.drill, weakens=was.drill)
 
 

@@ -52,6 +52,7 @@ def read_policy_config(
         file_name: The name of the file, for error messages.
         current: The policy that the file replaces. Whatever the file omits from ``[root]`` stays as it is
             there, so that an edit neither creates a new root of trust nor drops offline keys by accident.
+            So does the ``shipped`` setting.
         hybrid: The people who have hybrid keys. A first policy prefers them as its default administrators.
 
     Raises:
@@ -80,6 +81,8 @@ def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[
     if current and members == current.root:
         default = current.root_threshold
     kept = {name: keys for name, keys in current.offline_keys.items() if name in members} if current else {}
+    settings = _read_settings(fields)
+    shipped = settings.shipped or (current.settings.shipped if current else None)
     return PolicyConfig(
         organisation=organisation,
         people=people,
@@ -94,7 +97,7 @@ def _read_config(fields: FieldReader, current: PolicyConfig | None, hybrid: Set[
         release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
         if "release_key" in fields
         else (),
-        settings=replace(_read_settings(fields), drill="demo" in fields and fields.flag("demo")),
+        settings=replace(settings, shipped=shipped, drill="demo" in fields and fields.flag("demo")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
 
@@ -183,7 +186,7 @@ def _read_rule_duration(fields: FieldReader, action: Action) -> timedelta | None
 def _read_settings(document: FieldReader) -> PolicySettings:
     """Convert the settings to their signed JSON form, so that the policy's own parser validates them."""
     fields, signed = _table(document, "settings"), PolicySettings().to_json()
-    for name in ("deadline", "max_extensions", "break_glass_per_quarter", "status_url"):
+    for name in ("deadline", "max_extensions", "break_glass_per_quarter", "status_url", "shipped"):
         if name in fields:
             signed[name] = fields.value(name)
     if "approval_order" in fields:
@@ -223,11 +226,12 @@ def _read_jobs(table: FieldReader) -> list[JsonValue]:
 
 
 def _read_target(name: str, fields: FieldReader) -> Target:
-    fields.require_known("product", "files", "staging", "location", "publisher", "manual", "break_glass")
+    flags = "manual", "break_glass", "tags_start_requests"
+    fields.require_known("product", "files", "staging", "location", "publisher", *flags)
     given = {setting: fields.value(setting) for setting in fields.names()}
     target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
     # A setting that is false is omitted, so that each target has only one signed form.
-    return replace(target, manual=target.manual or None, break_glass=target.break_glass or None)
+    return replace(target, **{flag: getattr(target, flag) or None for flag in flags})
 
 
 def _read_accounts(table: FieldReader) -> list[JsonValue]:

@@ -77,7 +77,10 @@ report_within = {report_within}
 break_glass_per_quarter = {settings.break_glass_per_quarter}
 # New trust files get this URL, so "quorumseal verify" learns of revocations:
 # status_url = "https://releases.acme.example/bundles/status.json"
-{status_url}
+{status_url}\
+# The digest of shipped.txt, which lists what "quorumseal monitor" accepts as
+# history. To change it, run "quorumseal policy edit --shipped FILE".
+{shipped}
 # The source repository that each product's build provenance must name:
 # widget = "github.com/acme/widget"
 [sources]
@@ -103,10 +106,11 @@ break_glass_per_quarter = {settings.break_glass_per_quarter}
 # [targets.widget-pypi]
 # product = "widget"
 # files = ["widget-{{version}}-*.whl", "widget-{{version}}.tar.gz"]
-# location = "pypi:widget"  # Optional. Approvers see it when they sign.
+# location = "pypi:widget"  # Optional. Approvers and the monitor use it.
 # publisher = "publisher"   # Optional. A machine with the role "publishers".
 # manual = false            # If true, wait for "quorumseal publish".
-# break_glass = false       # If true, also deliver break-glass releases.
+# break_glass = false       # If true, break-glass releases belong here too.
+# tags_start_requests = false  # If true, the monitor ignores new Git tags.
 {targets}
 # The business hours that are used to calculate deadlines. Write the time zone
 # like "Europe/Berlin", and holidays like "2027-01-01".
@@ -143,6 +147,7 @@ def write_policy_config(config: PolicyConfig, *, omits_root: bool = False) -> st
         veto_window=_toml(write_duration(settings.veto_window)),
         report_within=_toml(write_duration(settings.report_within)),
         status_url=_lines([("status_url", settings.status_url)] if settings.status_url else []),
+        shipped=_lines([("shipped", settings.shipped)] if settings.shipped else []),
         sources=_lines((source.product, source.repository) for source in settings.sources or ()),
         jobs="".join(_job_tables(settings)),
         targets="".join(map(_target_table, settings.targets or ())),

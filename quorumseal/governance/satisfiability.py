@@ -100,6 +100,8 @@ def check_policy_config(config: PolicyConfig, *, is_first_policy: bool) -> None:
     # The coordinator drafts the first policy, so it could list its own key as someone's offline key.
     if is_first_policy and config.offline_keys:
         raise invalid("offline_key_in_first_policy")
+    if is_first_policy and config.settings.shipped:  # The initial signers would not see the list's content.
+        raise invalid("shipped_in_first_policy")
     _check_release_keys(config, is_first_policy=is_first_policy)
     _check_jobs(config)
     _check_targets(config)

@@ -54,6 +54,7 @@ CHANGE_TEMPLATES: Final = {
     "break_glass_per_quarter": "Change the limit on break-glass releases from {old} to {new} per quarter.",
     "sources": "Change the required source repositories. New: {new:sources}. Old: {old:sources}.",
     "status_url": "Change the status URL in new trust files to {new} (previously {old}).",
+    "shipped": "Change shipped.txt, which acknowledges registry items, to {new} (previously {old}).",
     "demo": "Change demo mode from {old:on_off} to {new:on_off}.",
     "target_added": "Add the target {about}. {new:target}",
     "target": "Change the target {about}. New target: {new:target} Old target: {old:target}",

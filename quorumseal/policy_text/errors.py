@@ -71,6 +71,10 @@ ERROR_TEMPLATES: Final[dict[str, tuple[str, ...]]] = {
     "offline_key_taken": ("An offline key of {name} is revoked, is listed twice, or has another use",
         'Ask {name} to create a new key with "quorumseal key offline FILE".'),
 
+    # The monitor.
+    "shipped_in_first_policy": ("The shipped setting is not allowed in the first policy",
+        "Remove it from the policy for now."),
+
     # Release keys.
     "release_key_in_first_policy": ("A release key can be added only after the organization has been created",
         "Remove [[release_key]] from the policy for now."),

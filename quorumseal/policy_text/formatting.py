@@ -227,11 +227,13 @@ def target_text(target: Target) -> str:
     if target.staging:
         files = f"the image of {target.product} from {target.staging}"
     place = f" to {target.location}" if target.location else ""
+    tags = " The monitor ignores new tags that fit no approved version." if target.tags_start_requests else ""
     if target.publisher is None:
-        return f"No publisher delivers {files}{place}."
+        emergencies = " The monitor accepts break-glass releases there." if target.break_glass else ""
+        return f"No publisher delivers {files}{place}.{emergencies}{tags}"
     when = 'someone runs "quorumseal publish"' if target.manual else "a release is approved"
     emergencies = " This includes break-glass releases." if target.break_glass else ""
-    return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}"
+    return f"When {when}, {target.publisher} delivers {files}{place}.{emergencies}{tags}"
 
 
 def unconfirmed_texts(pending: PendingConfirmation) -> tuple[str, str]:

@@ -122,5 +122,7 @@ def _describe_readable_settings(settings: PolicySettings) -> Iterator[Line]:
     yield from (("CI account", f"{ci_text(account)}.") for account in settings.accounts or ())
     if settings.status_url:
         yield "Status URL", f"New trust files check for revocations at {settings.status_url}"
+    if settings.shipped:
+        yield "Shipped", f"The monitor accepts the list of acknowledged items {settings.shipped}"
     if settings.drill:
         yield "Demo", 'One person has all the keys, so "quorumseal verify" rejects these releases by default.'

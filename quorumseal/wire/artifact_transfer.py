@@ -36,7 +36,7 @@ def upload_artifact(
 
     Args:
         client: The connection to the coordinator.
-        request: The digest of an open or approved request that names the file.
+        request: The digest of an open or approved request that names the file, or "" for ``shipped.txt``.
         sha256: The file's hash in that request.
         path: The local file.
         progress: Receives the number of bytes that the coordinator has, and the size of the file.

@@ -11,6 +11,7 @@ from datetime import datetime
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask
 from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
+from quorumseal.frozen import replace
 from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import PolicyConfig, policy_config_of
 from quorumseal.governance.policy_diff import compare_policies
@@ -20,12 +21,17 @@ from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
+from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
+from signer_agent.organization.screens import open_screen
+from signer_agent.organization.shipped_changes import digest_of_list, shipped_of, upload_shipped
 from signer_agent.replica.errors import explain
+from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -51,6 +57,7 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
     new_log: bool
     retire_before: datetime | None
     keep: list[str]
+    shipped: str | None
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -87,6 +94,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="unblock the keys of a signer, or one key by its fingerprint",
     )
     proposals.add_key_change_options(parser)
+    add("--shipped", metavar="FILE", help='acknowledge the items in a list from "monitor --accept"')
     add("--renew", action="store_true", help="make the policy valid for one year from now")
     add(
         "--renew-root",
@@ -130,21 +138,28 @@ def run(options: Options) -> int:
         raise UserFacingError(
             "usage.arguments", "--keep requires --retire-before", "Add --retire-before DATE."
         )
-    if is_new_log and not has_no_edits:
+    if is_new_log and (options.shipped or not has_no_edits):
         reason = "A new log cannot be combined with other changes to the policy"
         raise UserFacingError("usage.arguments", reason, "Propose the other changes separately.")
     with open_agent(options) as agent:
         state = agent.sync_if_possible()
+        shipped = digest_of_list(options.shipped) if options.shipped else None
+        if options.shipped and has_no_edits and _upload_again(agent, options.shipped, as_json=options.json):
+            return ExitCode.DONE
         proposals.check_may_propose(agent)
         if is_new_log:
             _propose_new_log(agent, options)
             return ExitCode.DONE
         config = policy_config_of(state.root, state.policy)
-        edited = _edit(agent, config) if has_no_edits else None
+        edited = _edit(agent, config) if has_no_edits and not shipped else None
         file = edited or options.file
         try:
             config = config if file is None else read_policy_file(file, config)
-            _propose(agent, config, edit_options, yes=options.yes, as_json=options.json)
+            if shipped:
+                config = replace(config, settings=replace(config.settings, shipped=shipped))
+            _propose(
+                agent, config, edit_options, yes=options.yes, as_json=options.json, shipped=options.shipped
+            )
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -155,6 +170,20 @@ def run(options: Options) -> int:
         if edited:
             remove_file(edited)
     return ExitCode.DONE
+
+
+def _upload_again(agent: Agent, path: str, *, as_json: bool) -> bool:
+    """Upload a list that the active policy or a proposal already names. Return False if none names it."""
+    digest, proposed = digest_of_list(path), open_proposals(agent.transport.get_pending(), agent)
+    if digest not in map(shipped_of, [agent.state.policy, *(proposal.policy for proposal in proposed)]):
+        return False
+    upload_shipped(agent, digest, path)
+    screen = open_screen(as_json=as_json)
+    screen.say(Severity.FACT, "The list was uploaded. The active policy or a proposal already names it.")
+    screen.command("To see the policy and the proposals:", agent.home.command("policy show"))
+    if as_json:
+        print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
+    return True
 
 
 def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyConfig:
@@ -186,7 +215,13 @@ def propose_for_add_on(
 
 
 def _propose(
-    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent,
+    config: PolicyConfig,
+    options: PolicyEditOptions,
+    *,
+    yes: bool,
+    as_json: bool,
+    shipped: str | None = None,
 ) -> None:
     context = proposals.read_policy_context(agent)
     state, proposal = context.state, draft_checked(agent, config, options, context)
@@ -199,7 +234,15 @@ def _propose(
         )
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
-    proposals.show_and_sign(agent, proposal, context, since=options.since, yes=yes, as_json=as_json)
+    proposals.show_and_sign(
+        agent,
+        proposal,
+        context,
+        since=options.since,
+        yes=yes,
+        as_json=as_json,
+        shipped_files=[shipped] if shipped else [],
+    )
 
 
 def _propose_new_log(agent: Agent, options: Options) -> None:

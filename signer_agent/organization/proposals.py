@@ -7,7 +7,7 @@ proposal that gets signed is the one that was displayed.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import MappingProxyType
@@ -28,6 +28,7 @@ from quorumseal.governance.proposal_review import (
     sponsors_of,
 )
 from quorumseal.governance.retirement import is_retirement
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import unlock_key
 from quorumseal.policy_text.changes import changes_to_json
@@ -47,6 +48,12 @@ from signer_agent.agent import Agent
 from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
+from signer_agent.organization.shipped_changes import (
+    digest_of_list,
+    draw_shipped_changes,
+    shipped_of,
+    upload_shipped,
+)
 from signer_agent.releases.bundle_download import try_save_status_file
 from signer_agent.signing import outdated_release_keys
 from signer_agent.signing.confirmations import await_confirmations
@@ -150,10 +157,12 @@ def show_and_sign(
     since: datetime | None,
     yes: bool,
     as_json: bool,
+    shipped_files: Sequence[str] = (),
 ) -> None:
     """Display a proposal, ask for confirmation, sign it, and send it to the coordinator.
 
     The caller must already have checked the proposal. ``since`` is the time of the theft, if it was given.
+    ``shipped_files`` are the user's own copies of the old or new ``shipped.txt``.
     """
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
@@ -167,8 +176,15 @@ def show_and_sign(
         question += (
             f" {all_of(review.signed_by)} {'have' if review.signed_by[1:] else 'has'} already signed it."
         )
+    # These requests are urgent, so an attacker could propose a harmless change only to interrupt them.
+    for request in (ceremony.request for ceremony in state.open_ceremonies.values()):
+        if request.action is not Action.RELEASE:
+            urgent = f"the open {request.action} request for {request.product}@{request.version}"
+            screen.say(Severity.WARNING, f"This change would end {urgent}. Let it finish first, if you can.")
     screen.say(Severity.WAITING, question)
     draw_review(screen, review)
+    copies = {digest_of_list(path): path for path in shipped_files}
+    draw_shipped_changes(agent, screen, proposal.policy, copies)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})
     draw_marked(screen, Severity.WARNING, notice_texts(classical))
@@ -196,6 +212,8 @@ def show_and_sign(
         passphrase_file = None if source in agent.settings.offline_keys else agent.settings.passphrase_file
         proposal = sign_proposal(proposal, unlock_key(source, passphrase_file), state)
     agent.transport.put_proposal(proposal)
+    if (shipped := shipped_of(proposal.policy)) in copies and not agent.is_air_gapped:
+        upload_shipped(agent, shipped, copies[shipped])
     report_proposal(agent, proposal, review, state, since=since, as_json=as_json, competing=competing)
 
 

@@ -2,6 +2,7 @@
 """Implements ``quorumseal policy sign``, with which an administrator reviews and signs a proposal."""
 
 from argparse import ArgumentParser
+from collections.abc import Sequence
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
@@ -44,10 +45,18 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
     """The options of ``quorumseal policy sign``."""
 
     proposal: str | None
+    shipped: list[str]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help='a proposal name from "policy show"')
+    parser.add_argument(
+        "--shipped",
+        action="append",
+        default=[],
+        metavar="FILE",
+        help="your copy of the new or old shipped.txt, if it cannot be downloaded",
+    )
     proposals.add_key_change_options(parser)
     add_yes_option(parser)
     add_agent_options(parser)
@@ -59,14 +68,25 @@ def run(options: Options) -> int:
     )
     with open_agent(options) as agent:
         if not sign_pending_proposal(
-            agent, options.proposal, edit_options, yes=options.yes, as_json=options.json
+            agent,
+            options.proposal,
+            edit_options,
+            yes=options.yes,
+            as_json=options.json,
+            shipped=options.shipped,
         ):
             _report_nothing(agent, as_json=options.json)
     return ExitCode.DONE
 
 
 def sign_pending_proposal(
-    agent: Agent, named: str | None, options: PolicyEditOptions, *, yes: bool, as_json: bool
+    agent: Agent,
+    named: str | None,
+    options: PolicyEditOptions,
+    *,
+    yes: bool,
+    as_json: bool,
+    shipped: Sequence[str] = (),
 ) -> bool:
     """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
 
@@ -108,7 +128,9 @@ def sign_pending_proposal(
     if name in review.signed_by and name not in awaited_signers(proposal, state):
         proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
     else:
-        proposals.show_and_sign(agent, proposal, context, since=options.since, yes=yes, as_json=as_json)
+        proposals.show_and_sign(
+            agent, proposal, context, since=options.since, yes=yes, as_json=as_json, shipped_files=shipped
+        )
     return True
 
 

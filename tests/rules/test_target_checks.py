@@ -59,7 +59,7 @@ MONITORED = replace(PYPI, publisher=None)
             for location in (None, "pypi:widget", "oci:acme.example/widget:1.0")
         ),
         {"publisher": None, "manual": True},
-        {"publisher": None, "break_glass": True},
+        {"tags_start_requests": True},
     ],
 )
 def test_a_malformed_target_makes_the_settings_unreadable(changes: dict[str, Any]) -> None:

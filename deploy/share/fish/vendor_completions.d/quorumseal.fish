@@ -276,6 +276,7 @@ complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l revoke-key -x 
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l unblock -x -d 'unblock the keys of a signer, or one key by its fingerprint'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l since -x -d 'when the revoked keys were stolen (default: a week before they were blocked)'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l key -x -d 'the fingerprint of a new key, which its owner has given you directly'
+complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l shipped -rF -d 'acknowledge the items in a list from "monitor --accept"'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l renew -d 'make the policy valid for one year from now'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l renew-root -d 'supersede a root of trust that was signed but never adopted'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l new-log -d 'start a new log that keeps all releases'
@@ -287,6 +288,7 @@ complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l from -rF -d 'a
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l out -rF -d 'air-gapped: add what you sign to this transfer file'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "policy sign *"' -F
+complete -c quorumseal -n '__quorumseal_after "policy sign *"' -l shipped -rF -d 'your copy of the new or old shipped.txt, if it cannot be downloaded'
 complete -c quorumseal -n '__quorumseal_after "policy sign *"' -l since -x -d 'when the revoked keys were stolen (default: a week before they were blocked)'
 complete -c quorumseal -n '__quorumseal_after "policy sign *"' -l key -x -d 'the fingerprint of a new key, which its owner has given you directly'
 complete -c quorumseal -n '__quorumseal_after "policy sign *"' -l yes -d 'skip confirmation prompts (does not accept warnings)'

@@ -33,13 +33,15 @@ const DECISION_NOTES = optional({
 /** The known policy settings. Only agents check their values, and a passkey approval counts only alongside an agent's. */
 const SETTINGS = [
   'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'holders', 'jobs',
-  'max_extensions', 'report_within_seconds', 'sources', 'status_url', 'targets', 'turns', 'unblocks', 'veto_window_seconds',
+  'max_extensions', 'report_within_seconds', 'shipped', 'sources', 'status_url', 'targets', 'turns', 'unblocks',
+  'veto_window_seconds',
 ]
 /** An approval causes publication, so the page approves nothing if a target has a field that it does not understand. */
 const TARGETS = optional(listOf({
-  name: NAME, product: NAME, files: listOf(/^[!-~]+$/, 100), location: optional(/^[!-~]{1,300}$/), publisher: optional(NAME),
+  name: NAME, product: NAME, files: listOf(/^[!-~]+$/, 100), location: optional(/^[!-~]{1,300}( [!-~]{1,300})?$/),
+  publisher: optional(NAME),
   manual: optional(flag => typeof flag == 'boolean'), break_glass: optional(flag => typeof flag == 'boolean'),
-  staging: optional(/^[!-~]{1,300}$/),
+  staging: optional(/^[!-~]{1,300}$/), tags_start_requests: optional(flag => typeof flag == 'boolean'),
 }, Infinity))
 const UPGRADE = 'The approval page cannot read all of the request or the policy. Ask whoever hosts the page to upgrade it'
 

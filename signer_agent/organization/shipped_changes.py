@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Shows an administrator how a proposal changes ``shipped.txt``, and uploads that file.
+
+A policy contains only the digest of the list. A ``kept`` line silences the monitor about an item, so an
+attacker with one administrator's key would propose such a line for their malware, and try to hide it. No one
+can therefore sign a changed list without having its content, and other lines never displace a ``kept`` line.
+"""
+
+import json
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, ShippedList, read_shipped
+from quorumseal.kernel.policy import Policy
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import require_settings
+from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal.wire.artifact_transfer import download_artifact, upload_artifact
+from signer_agent.agent import Agent
+from signer_agent.organization.screens import draw_marked
+from signer_agent.replica.errors import explain
+
+_MAX_SHOWN_CHARS: Final = 2000
+"""How much text the lines with one mark may have before they are summarized. Names can be very long."""
+_CHANGES: Final = {
+    (None, Label.KEPT): (Severity.WARNING, "Allow without approval (kept)"),
+    (Label.BAD, Label.KEPT): (Severity.WARNING, "Allow a known incident (bad becomes kept)"),
+    (Label.BAD, None): (Severity.WARNING, "Forget an incident (bad is removed)"),
+    (None, Label.BAD): (Severity.FACT, "Acknowledge an incident (bad)"),
+    (Label.KEPT, Label.BAD): (Severity.FACT, "Acknowledge an incident (kept becomes bad)"),
+    (Label.KEPT, None): (Severity.FACT, "Stop allowing (kept is removed)"),
+}
+"""The mark and the description of a change, by the item's old and new label."""
+_OLD_UNAVAILABLE: Final = (
+    "The current list is unavailable, so every line is shown as new, and removed incidents are not shown. "
+    'To compare with your own copy, add it to "policy sign" with --shipped FILE.'
+)
+
+
+def shipped_of(policy: Policy) -> str | None:
+    """Return the digest of a policy's list, or None if it has no list."""
+    return require_settings(policy).shipped
+
+
+def digest_of_list(path: str) -> str:
+    """Return the digest of a local list, or raise an error if the file is not a valid list."""
+    try:
+        read_shipped(data := read_bytes(path, MAX_SHIPPED_BYTES))
+    except FormatError as error:
+        reason = f"{shell_quote(path)} is not a valid list, because {error.facts['detail']}"
+        raise UserFacingError("usage.arguments", reason, 'Correct it, or use "monitor --accept".') from None
+    return digest_of(data)
+
+
+def upload_shipped(agent: Agent, digest: str, path: str) -> None:
+    """Upload a list that the active policy or a proposal names."""
+    try:
+        upload_artifact(agent.transport, "", bytes.fromhex(digest.removeprefix("sha256:")), path)
+    except QuorumsealError as error:
+        reason = f"A proposal or the policy names the list, but its upload failed. {explain(error).reason}"
+        command = agent.home.command(f"policy edit --shipped {shell_quote(path)}")
+        raise UserFacingError(error.code, reason, "To upload it, run:", command=command) from None
+
+
+def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: Mapping[str, str]) -> None:
+    """Draw the lines that a proposed policy changes, or raise an error if its list is unavailable.
+
+    ``copies`` maps digests to local files, which are used instead of downloads.
+    """
+    if (was := shipped_of(agent.state.policy)) == (now := shipped_of(policy)):
+        return
+    if (new := _load(agent, now, copies)) is None:
+        reason = "Nothing was signed, because the proposed shipped.txt is unavailable or invalid"
+        next_step = 'Get the file from the person who proposed it, and add --shipped FILE to "policy sign".'
+        raise UserFacingError("proposal.unsafe", reason, next_step)
+    screen.line()
+    if (old := _load(agent, was, copies)) is None:
+        screen.say(Severity.WARNING, _OLD_UNAVAILABLE, indent=GAP)
+    old, file = old or {}, agent.home.directory / "shipped-changes.txt"
+    changed = sorted(key for key in {*old, *new} if old.get(key) != new.get(key))
+    changes = [(*_CHANGES[old.get(key), new.get(key)], key) for key in changed]
+    screen.say(Severity.FACT, f"This changes {count_text(len(changes), 'line')} of shipped.txt.", indent=GAP)
+    locations = {target.location for target in require_settings(policy).targets or ()}
+    complete, is_summarized = list[str](), False
+    for severity in Severity.FACT, Severity.WARNING:  # The warnings come last, next to the prompt.
+        group = [(verb, key) for mark, verb, key in changes if mark is severity]
+        lines = [f"{verb}: {json.dumps(key[1])} at {json.dumps(key[0])}, {key[2]}" for verb, key in group]
+        complete = [*lines, *complete]
+        if sum(map(len, lines)) > _MAX_SHOWN_CHARS:
+            # Locations without a target are counted together, because an attacker can invent any number.
+            counts = Counter(
+                (verb, key[0] if key[0] in locations else "other locations") for verb, key in group
+            )
+            lines = [f"{verb}: {count_text(count, 'item')} at {at}" for (verb, at), count in counts.items()]
+            is_summarized = True
+        draw_marked(screen, severity, lines)
+    if is_summarized:
+        replace_file(str(file), "".join(f"{line}\n" for line in complete).encode())
+        screen.command("Read every changed line before you sign:", f"less {shell_quote(str(file))}")
+
+
+def _load(agent: Agent, digest: str | None, copies: Mapping[str, str]) -> ShippedList | None:
+    """Return the list with this digest, or None if no valid copy is available."""
+    if digest is None:
+        return {}
+    with suppress(QuorumsealError), TemporaryDirectory() as directory:
+        path = copies.get(digest, f"{directory}/list")
+        if digest not in copies:
+            sha256 = bytes.fromhex(digest.removeprefix("sha256:"))
+            download_artifact(agent.transport, sha256, path, room=MAX_SHIPPED_BYTES)
+        if digest_of(data := read_bytes(path, MAX_SHIPPED_BYTES)) == digest:
+            return read_shipped(data)
+    return None
