@@ -114,6 +114,10 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         coordinator_services=("service",),
         sidecar_directories=("approvals",),
     ),
+    "monitor": AddOn(
+        commands={"monitor": Command("command", "Report anything unapproved that registries serve")},
+        agent_services=("service",),
+    ),
     "audit": AddOn(
         commands={
             "audit query": Command("query_command", "Answer an audit question from the log"),

@@ -61,6 +61,10 @@ class AgentAddOnHost:
         return self._agent.home.directory
 
     @property
+    def fetch_prefixes(self) -> Sequence[str]:
+        return self._agent.settings.fetch
+
+    @property
     def agent_key(self) -> PrivateKey:
         return self._agent.agent_key
 

@@ -71,6 +71,10 @@ class AgentHost(AddOnHost, Protocol):
         """The agent home directory, in which an add-on may store files."""
 
     @property
+    def fetch_prefixes(self) -> Sequence[str]:
+        """The ``fetch`` setting, which lists the private addresses and image repositories that may be read."""
+
+    @property
     def agent_key(self) -> PrivateKey:
         """The agent key, which authenticates RPCs and cosigns the log but cannot approve releases.
 

@@ -109,7 +109,7 @@ HELP_SECTIONS: Final = {
     "Request releases": ("request", "wait", "fetch", "remind", "extend", "cancel"),
     "Review and approve": ("list", "show", "review", "approve", "reject", "compare", "publish", "submit"),
     "Handle emergencies": ("break-glass", "report", "hold", "revoke"),
-    "Verify and audit": ("verify", "trust", "audit"),
+    "Verify and audit": ("verify", "trust", "monitor", "audit"),
     "Administer": ("policy", "key", "agent", "coordinator", "doctor"),
 }
 """The commands and groups under each heading of ``--help``. All others appear last, under "Integrate"."""

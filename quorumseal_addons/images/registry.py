@@ -48,7 +48,7 @@ from quorumseal.system.http_client import (
 from quorumseal_addons.images.credentials import RegistryCredentials, find_credentials
 from quorumseal_addons.images.reference import ImageReference
 
-_TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
+MANIFEST_TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
 _MAX_SILENT_SECONDS: Final = 5.0
 _MIN_BYTES_PER_SECOND: Final = 1 << 20
@@ -140,7 +140,7 @@ class Repository:
 
     def find_manifest(self, wanted: str) -> FetchedManifest | None:
         """Return the manifest or index for a tag or digest, or None if the repository does not have it."""
-        response = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
+        response = self._call("GET", f"manifests/{wanted}", {"Accept": MANIFEST_TYPES})
         if response.status == _NOT_FOUND:
             return None
         self._check_status(response, _OK)

@@ -16,13 +16,14 @@ from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies
 from quorumseal.rules.policy_settings import settings_of
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.rules.statement_notes import Extension, Report, Unreadable
+from quorumseal.terminal.csv_output import Cell
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.formatting import ending_text, find_request, request_text
 from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind, AttachmentReference
-from quorumseal_addons.audit.queries.rows import AuditRow, Cell, key_kinds_text, texts
+from quorumseal_addons.audit.queries.rows import AuditRow, key_kinds_text, texts
 
 
 def list_violations(audit: AuditContext) -> Iterator[AuditRow]:

@@ -1,23 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The result rows of audit queries, and their conversion to CSV and JSON."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
-from typing import Final, TypeAlias
 
-from quorumseal.frozen import Frozen, Plain, format_timestamp, plain
+from quorumseal.frozen import Frozen, Plain, plain
 from quorumseal.record.key_kinds import KeyKind, group_by_key_kind
 from quorumseal.record.severity import Severity
-from quorumseal.terminal.untrusted_text import visible
-
-Cell: TypeAlias = str | int | datetime | tuple[str, ...] | None
-
-_BEFORE_FORMULA: Final = re.compile(r"(?:\A|(?<=[;,]))(?=[\s'\"]*[=+\-@|%])")
-"""Matches wherever a formula could start, including after a separator.
-
-A spreadsheet that uses semicolons as separators may ignore the quotes and split a cell in two.
-"""
+from quorumseal.terminal.csv_output import Cell, csv_line
 
 
 class AuditRow(Frozen, kw_only=True):
@@ -55,26 +45,6 @@ def key_kinds_text(approvers: Iterable[tuple[str, KeyKind]]) -> tuple[str, ...]:
 
 def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:
     """Yield a CSV header line and then one line for each row, in RFC 4180 format."""
-    yield _write_line(["at", *columns, "says"])
+    yield csv_line(["at", *columns, "says"])
     for row in rows:
-        yield _write_line([row.at, *(row.cells[column] for column in columns), row.says])
-
-
-def _write_line(cells: Iterable[Cell]) -> str:
-    return ",".join(f'"{_write_cell(cell)}"' for cell in cells) + "\r\n"
-
-
-def _write_cell(cell: Cell) -> str:
-    """Format a cell. To prevent CSV injection, put an apostrophe before anything that resembles a formula."""
-    match cell:
-        case None:
-            return ""
-        case bool():
-            return "yes" if cell else "no"
-        case datetime():
-            return format_timestamp(cell)
-        case tuple():
-            text = "; ".join(cell)
-        case _:
-            text = str(cell).replace("\n", " ")
-    return _BEFORE_FORMULA.sub("'", visible(text, limit=len(text))).replace('"', '""')
+        yield csv_line([row.at, *(row.cells[column] for column in columns), row.says])

@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the advice and the commands that limit the damage from a critical finding."""
+
+from collections.abc import Sequence
+
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal_addons.monitor.findings import Finding, Judge, Row, Status, tag_fits, version_numbers
+
+
+def draw_finding(finding: Finding, screen: Screen) -> None:
+    """Print a finding, which ends with its commands."""
+    screen.say(finding.severity, finding.text)
+    if finding.advice:
+        screen.add(finding.advice)
+    for command in finding.commands:
+        screen.command("", command)
+
+
+def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple[str, ...]]:
+    """Return the advice and the commands for an item. Each untrusted name is one quoted argument."""
+    is_intrusion = row.status is not Status.INVALID
+    advice = (
+        "If this was not intended, replace every token and report it to the registry." if is_intrusion else ""
+    )
+    if not row.seen.is_served:
+        return advice, ()
+    step, commands = _steps(row, judge, same_name)
+    return f"{advice} {step}".strip(), tuple(" ".join(map(shell_quote, command)) for command in commands)
+
+
+def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[list[str]]]:
+    location, item = row.location, row.seen.item
+    name = location.name
+    acceptable = [
+        other for other in same_name if other.status in (Status.APPROVED, Status.KEPT) and other is not row
+    ]
+    previous = acceptable[-1].seen.item if acceptable else None
+    valid = (release for release in judge.releases if release.is_valid and release.artifacts)
+    fitting = [release for release in valid if location.kind == "npm" or tag_fits(item.tag, release.version)]
+    release = max(fitting, key=lambda release: version_numbers(release.version), default=None)
+    registry = ["--registry", location.url] if location.url else []
+    match location.kind:
+        case "npm" if item.tag:
+            if previous or (release and item.tag == "latest"):
+                good = previous.version if previous else release.version if release else ""
+                return "Restore the tag:", [
+                    ["npm", "dist-tag", "add", *registry, "--", f"{name}@{good}", item.tag]
+                ]
+            return "Remove the tag:", [["npm", "dist-tag", "rm", *registry, "--", name, item.tag]]
+        case "npm":
+            command = ["npm", "deprecate", *registry, f"{name}@{item.version}", "Do not install this version"]
+            return "Deprecate it, although it then remains installable:", [command]
+        case "crates":
+            version = item.name.removesuffix(".crate")[len(name) + 1 :]
+            return "Yank it, although lock files can still use it:", [
+                ["cargo", "yank", f"--version={version}", name]
+            ]
+        case "oci":
+            if good := previous.sha256 if previous else next(iter(release.artifacts)) if release else "":
+                return "Restore the tag:", [["crane", "tag", "--", f"{name}@sha256:{good}", item.tag]]
+            return "Delete the tag:", [["crane", "delete", f"{name}:{item.tag}"]]
+        case "git":
+            reference = f"refs/{'heads' if item.name.startswith('branch ') else 'tags'}/{item.tag}"
+            if previous:
+                return "Restore it:", [
+                    ["git", "push", "--force", name, f"{previous.fingerprint}:{reference}"]
+                ]
+            if release and not item.name.startswith("branch "):
+                return f"Point it to the commit in the git-commit.txt of {release.ceremony.release}.", []
+            return "Delete it:", [["git", "push", name, f":{reference}"]]
+        case "github":
+            asset = item.name.rpartition("/")[2]
+            return "Delete it:", [
+                ["gh", "release", "delete-asset", "--repo", name, "--", item.version, asset]
+            ]
+    return "Yank or delete it on the index's website, because Python indexes have no command for that.", []

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads from the log which bytes a quorum approved for each location."""
+
+from collections.abc import Iterator, Mapping
+from datetime import datetime
+from typing import Final
+
+from quorumseal.frozen import Frozen
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_settings import Target
+from quorumseal.rules.receipts import MAX_REQUEST_AGE
+from quorumseal.rules.release_validity import Validity, validity_of
+
+_VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
+
+
+class Release(Frozen):
+    """An approved request, and the artifacts that it has for one target."""
+
+    target: Target
+    ceremony: CeremonyState
+    validity: Validity
+    artifacts: Mapping[str, frozenset[str]]
+    """The file names, without directories, that the target's patterns select, by SHA-256."""
+
+    @property
+    def version(self) -> str:
+        return self.ceremony.request.version
+
+    @property
+    def is_valid(self) -> bool:
+        return self.validity in _VALID
+
+    @property
+    def approved_at(self) -> datetime:
+        return self.ceremony.chain[-1].entry.at
+
+
+class ReleaseReader:
+    """Lists the releases for a target, and avoids reloading the ceremonies that cannot have changed."""
+
+    def __init__(self) -> None:
+        self._loaded: dict[str, tuple[int, CeremonyState]] = {}
+
+    def releases_for(
+        self, target: Target, state: LogState, history: LogHistory, *, at: datetime
+    ) -> Iterator[Release]:
+        """Yield a target's releases, oldest first, including the ones that are no longer valid."""
+        for commit in history.find(index_keys.released(target.product)):
+            digest = commit.entry.ceremony or ""
+            size, ceremony = self._loaded.get(digest, (0, None))
+            is_settled = ceremony and ceremony.is_witnessed and commit.entry.at < at - MAX_REQUEST_AGE
+            if ceremony is None or not (size == state.size or is_settled):
+                self._loaded[digest] = state.size, (ceremony := load_ceremony(history, digest))
+            validity = validity_of(ceremony, state, history, at=at).condition
+            # A release that a new log dropped is history, which only shipped.txt can acknowledge.
+            if validity is Validity.UNLISTED or (
+                ceremony.request.action.is_temporary and not target.break_glass
+            ):
+                continue
+            artifacts: dict[str, frozenset[str]] = {}
+            for artifact in (
+                artifact for found in target.matches(ceremony.request).values() for artifact in found
+            ):
+                sha256 = artifact.digest.sha256.hex()
+                artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
+            yield Release(target=target, ceremony=ceremony, validity=validity, artifacts=artifacts)

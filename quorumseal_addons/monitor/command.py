@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Implements ``quorumseal monitor``, which runs one check and prints the result."""
+
+import os
+import re
+import sys
+from argparse import ArgumentParser
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from itertools import zip_longest
+from pathlib import Path
+from typing import Final
+
+from quorumseal.addon_api.host_interfaces import open_host
+from quorumseal.cli.options import AgentOptions, home_option
+from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
+from quorumseal.errors import ExitCode, FormatError, UserFacingError
+from quorumseal.frozen import plain
+from quorumseal.governance.shipped_list import (
+    MAX_SHIPPED_BYTES,
+    Label,
+    read_shipped,
+    write_shipped,
+)
+from quorumseal.kernel.statements import Approval
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import LOCATION
+from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.terminal.csv_output import Cell, csv_line
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import shell_quote
+from quorumseal_addons.images.reference import read_reference
+from quorumseal_addons.monitor.advice import draw_finding
+from quorumseal_addons.monitor.check import Monitor, Report, open_monitor
+from quorumseal_addons.monitor.fetcher import Fetcher
+from quorumseal_addons.monitor.findings import Finding, Row, Status, subject_of
+from quorumseal_addons.monitor.items import KINDS, CannotTellError, Location
+from quorumseal_addons.monitor.ledger import Ledger
+from quorumseal_addons.monitor.readers import registry_url
+
+ABOUT: Final = """\
+Compare what registries serve with what was approved, and report the rest.
+The monitor detects an unapproved publication. It does not prevent one.
+
+With an agent, it checks the policy's targets against the log. Without an
+agent, or with LOCATION or --shipped, it checks against a file that you create
+with --accept. A location is one of these, quoted if it includes a URL:
+
+  npm:NAME [URL]     crates:NAME INDEX_URL       oci:HOST/NAME
+  pypi:NAME [URL]    github:OWNER/NAME API_URL   git:URL
+
+The exit code is 3 for a critical finding, and 7 for an incomplete check."""
+
+MAX_SHOWN: Final = 20
+_DEFAULT_LIST: Final = "shipped.txt"
+_COLUMNS: Final = (
+    "location name fingerprint status reason served first_seen release request approved_at approvers late"
+)
+
+
+class Options(AgentOptions, YesOption):
+    """The options of ``quorumseal monitor``."""
+
+    locations: list[str]
+    shipped: str | None
+    token_file: list[str]
+    accept: bool
+    all: bool
+    csv: bool
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("locations", nargs="*", metavar="LOCATION", help="add a location to the file")
+    parser.add_argument("--accept", action="store_true", help="list unapproved items in shipped.txt")
+    parser.add_argument("--shipped", metavar="FILE", help="check against this file, without an agent")
+    parser.add_argument(
+        "--token-file",
+        action="append",
+        default=[],
+        metavar="HOST=FILE",
+        help="read a host's token from a file",
+    )
+    parser.add_argument("--all", action="store_true", help="list every item and its approval")
+    parser.add_argument("--csv", action="store_true", help="print that list as CSV")
+    add_yes_option(parser)
+    parser.add_argument("--home", metavar="DIR", help="the agent home directory (default: ~/.quorumseal)")
+    parser.set_defaults(source=None, out=None)
+
+
+def run(options: Options) -> int:
+    # The presence of shipped.txt never selects the mode. Otherwise, a draft could replace the quorum's list.
+    has_agent = (
+        bool(options.home or os.environ.get("QUORUMSEAL_HOME")) or Path("~/.quorumseal").expanduser().exists()
+    )
+    is_alone = bool(options.locations or options.shipped) or not has_agent
+    if (is_alone and options.home) or options.csv + options.json + options.accept > 1:
+        reason = "--home excludes LOCATION and --shipped, and --csv, --json, and --accept exclude each other"
+        raise UserFacingError("usage.arguments", reason, "Remove one of them.")
+    path, screen = (
+        options.shipped or _DEFAULT_LIST,
+        Screen(sys.stderr if options.csv or options.json else sys.stdout),
+    )
+    token_files = {host: Path(file) for host, _, file in (text.partition("=") for text in options.token_file)}
+    own_options = "".join(f" --token-file {shell_quote(text)}" for text in options.token_file)
+    if is_alone:
+        monitor, report = _check_alone(path, options.locations, token_files)
+        own_options += f" --shipped {shell_quote(path)}" if has_agent or options.shipped else ""
+    else:
+        with open_host(options) as host:
+            report = (monitor := open_monitor(host, token_files)).check(host)
+    again = f"quorumseal monitor{own_options}{home_option(options.typed)}"
+    if options.accept:
+        return _accept(report, path, screen, again, is_alone=is_alone, yes=options.yes)
+    critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
+    if options.csv:
+        sys.stdout.writelines(
+            map(csv_line, [_COLUMNS.split(), *(_cells(row).values() for row in report.rows)])
+        )
+    if options.json:
+        items = {"items": plain([_cells(row) for row in report.rows])} if options.all else {}
+        print_json(
+            {"done": not unknown, "locations": report.locations, "findings": plain(report.findings), **items}
+        )
+    else:
+        _draw(report, screen, monitor.ledger, show_all=options.all)
+        if any(row.status is Status.UNAPPROVED for row in report.rows):
+            named = "".join(f" {shell_quote(location)}" for location in options.locations)
+            screen.line()
+            screen.command("After you have investigated, list these items:", f"{again}{named} --accept")
+    return ExitCode.REFUSED if critical else ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
+
+
+def _check_alone(path: str, added: Sequence[str], token_files: Mapping[str, Path]) -> tuple[Monitor, Report]:
+    try:
+        shipped = read_shipped(read_bytes(path, MAX_SHIPPED_BYTES)) if Path(path).exists() else {}
+    except FormatError as error:
+        raise UserFacingError(
+            "usage.file", f"{shell_quote(path)} is invalid: {error.facts['detail']}", "Correct it."
+        ) from None
+    locations, prefixes = {*added, *(location for location, _, _ in shipped)}, []
+    if not locations:
+        reason = f"There is nothing to monitor, because {shell_quote(path)} is missing or empty"
+        raise UserFacingError(
+            "usage.arguments", reason, "To see how to start:", command="quorumseal monitor --help"
+        )
+    for location in map(Location.parse, locations):
+        if location.kind not in KINDS or not re.fullmatch(LOCATION, location.text, re.ASCII):
+            reason = f"{shell_quote(location.text)} is not a location"
+            raise UserFacingError(
+                "usage.arguments", reason, "To list the forms:", command="quorumseal monitor --help"
+            )
+        # The user chose these addresses, so they may be on a private network.
+        with suppress(CannotTellError, UserFacingError):
+            prefixes.append(
+                f"oci://{read_reference(location.name).host}"
+                if location.kind == "oci"
+                else registry_url(location)
+            )
+    monitor = Monitor(Fetcher(prefixes, token_files), Ledger(Path(f"{path}.sqlite")))
+    return monitor, monitor.check_alone(locations, shipped)
+
+
+def _cells(row: Row) -> dict[str, Cell]:
+    """Return one row of the auditor's table."""
+    seen, item, ceremony = row.seen, row.seen.item, row.release and row.release.ceremony
+    served = "no" if not seen.is_served else "withdrawn" if item.is_withdrawn else "yes"
+    cells: list[Cell] = [row.location.text, *item.key, row.status, row.reason, served, seen.since]
+    if row.release and ceremony:
+        approvers = tuple(
+            own.decision.signer for own in ceremony.decisions if isinstance(own.decision, Approval)
+        )
+        approved_at = row.release.approved_at
+        cells += [ceremony.release, ceremony.request.digest, approved_at, approvers, row.is_late]
+    return dict(zip_longest(_COLUMNS.split(), cells))
+
+
+def _draw(report: Report, screen: Screen, ledger: Ledger, *, show_all: bool) -> None:
+    critical, places = report.having(Severity.CRITICAL), count_text(len(report.locations), "location")
+    if critical:
+        screen.say(
+            Severity.CRITICAL,
+            f"The monitor has {count_text(len(critical), 'critical finding')} for {places}.",
+        )
+    elif report.having(Severity.UNKNOWN):
+        screen.say(
+            Severity.UNKNOWN, "Cannot tell whether everything was approved, because the check is incomplete."
+        )
+    else:
+        screen.say(
+            Severity.FACT,
+            f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}.",
+        )
+    shown = ledger.load("shown")
+    warnings = [warning for warning in report.having(Severity.WARNING) if warning.text not in shown]
+    for findings in (critical, report.having(Severity.UNKNOWN), warnings, report.having(Severity.FACT)):
+        _draw_findings(findings, screen, limit=len(findings) if show_all else MAX_SHOWN)
+    ledger.save("shown", {warning.text: "" for warning in (warnings if show_all else warnings[:MAX_SHOWN])})
+    for index, row in enumerate(report.rows if show_all else ()):
+        release = f"{' late' * row.is_late} as {row.release.ceremony.release}" if row.release else ""
+        state = " (not served)" if not row.seen.is_served else " (withdrawn)" * row.seen.item.is_withdrawn
+        if not index:
+            screen.line()
+        screen.add(f"{subject_of(row)}: {row.status}{release}{f', {row.reason}' * bool(row.reason)}{state}")
+
+
+def _draw_findings(findings: Sequence[Finding], screen: Screen, *, limit: int) -> None:
+    for finding in findings[:limit]:
+        screen.line()
+        draw_finding(finding, screen)
+    if len(findings) > limit:
+        screen.line()
+        screen.line(f"Add --all to see the other {len(findings) - limit:,}.")
+
+
+def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: bool, yes: bool) -> int:
+    """Add the unapproved items to the list. In an organization, the result is only a draft."""
+    if report.shipped is None or (report.having(Severity.UNKNOWN) and not report.having(Severity.CRITICAL)):
+        screen.say(Severity.UNKNOWN, "Nothing was written, because the check is incomplete.")
+        _draw_findings(report.having(Severity.UNKNOWN), screen, limit=MAX_SHOWN)
+        return ExitCode.CANNOT_TELL
+    listed = {location for location, _, _ in report.shipped}
+    new = {
+        (row.location.text, *row.seen.item.key): (
+            row,
+            Label.KEPT
+            if is_alone or (row.seen.is_history and row.location.text not in listed)
+            else Label.BAD,
+        )
+        for row in report.rows
+        if row.status is Status.UNAPPROVED
+    }
+    screen.say(Severity.FACT, f"{shell_quote(path)} needs {count_text(len(new), 'new line')}.")
+    for row, label in new.values():
+        screen.item(f"{label:4}", subject_of(row) + " (not served)" * (not row.seen.is_served))
+    _draw_findings(report.having(Severity.UNKNOWN), screen, limit=MAX_SHOWN)
+    if new:
+        screen.line()
+        screen.line(
+            '"kept" allows an item to be served. If you do not recognize one, change its line to "bad".'
+        )
+        if not (yes or is_confirmed(f"write {shell_quote(path)}")):
+            raise UserFacingError(
+                "dialogue.declined",
+                "Canceled. Nothing was written",
+                "To write the file, run the command again.",
+            )
+        replace_file(
+            path, write_shipped({**report.shipped, **{key: label for key, (_, label) in new.items()}})
+        )
+        if is_alone:
+            screen.command("The file is written. Run this on a schedule:", again)
+        else:
+            screen.command(
+                "The draft is written. An administrator proposes it with:",
+                f"quorumseal policy edit --shipped {path}",
+            )
+    return ExitCode.CANNOT_TELL if report.having(Severity.UNKNOWN) else ExitCode.DONE

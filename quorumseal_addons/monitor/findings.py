@@ -1,0 +1,272 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whether each item at a location is approved. This module uses no network and no files.
+
+An item is approved if its bytes belong to a valid release and its name fits that release. Nothing else can
+approve it. In particular, receipts can only add warnings, because an intruder on a publisher can sign them.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.frozen import Frozen, Hidden
+from quorumseal.governance.shipped_list import Label, ShippedList
+from quorumseal.kernel.entries import Revocation
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import settings_of
+from quorumseal.rules.receipts import published_targets
+from quorumseal.rules.release_validity import Validity
+from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from quorumseal.terminal.untrusted_text import quote_untrusted_name
+from quorumseal_addons.monitor.approvals import Release
+from quorumseal_addons.monitor.items import Item, Location
+from quorumseal_addons.monitor.ledger import Sighting, Sightings
+from quorumseal_addons.monitor.npm import REMOVED
+
+MAX_DELIVERY_DELAY: Final = timedelta(hours=1)
+_CLOCK_TOLERANCE: Final = timedelta(seconds=1)
+_INVALID: Final = {
+    Validity.REVOKED: "was revoked",
+    Validity.HELD: "is on hold",
+    Validity.LAPSED: "is an expired break-glass release",
+    Validity.REVOKED_KEY: "depends on a revoked key",
+    Validity.UNWITNESSED: "was never witnessed",
+}
+
+
+class Status(StrEnum):
+    """What the monitor concludes about an item."""
+
+    APPROVED = "approved"
+    KEPT = "kept"
+    UNAPPROVED = "unapproved"
+    INVALID = "invalid"
+    """The item belongs to a release that is no longer valid, or is listed as ``bad``."""
+    UNKNOWN = "unknown"
+    """The item has an approved version, but could not be downloaded."""
+    IGNORED = "ignored"
+
+
+class Row(Frozen):
+    """An item and the conclusion about it, which is one row of the auditor's table."""
+
+    location: Location
+    seen: Sighting
+    status: Status
+    release: Release | None = None
+    reason: str = ""
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the item was served before it was approved, allowing for a difference between the clocks."""
+        return self.release is not None and self.seen.since + _CLOCK_TOLERANCE < self.release.approved_at
+
+
+class Finding(Frozen, kw_only=True):
+    """Something that people must know. The severity is critical, warning, or unknown ("cannot tell")."""
+
+    severity: Severity
+    text: str
+    message: Hidden[str] = ""
+    """The text for notifications, if it has to differ."""
+    key: Hidden[str] = ""
+    """Distinguishes findings that have the same text, so that each of them is announced."""
+    advice: str = ""
+    commands: tuple[str, ...] = ()
+
+
+def tag_fits(tag: str, version: str) -> bool:
+    """Return whether a tag promises no version, this version, a variant of it, or a leading part of it."""
+    tag, version = tag.removeprefix("v"), version.removeprefix("v")
+    spellings = (version, version.replace("+", "_"))  # An image tag cannot contain "+".
+    is_match = (f"{own}.".startswith(f"{tag}.") or tag.startswith(f"{own}-") for own in spellings)
+    return not re.search(r"\d", tag) or any(is_match)
+
+
+class Judge:
+    """Applies the rules to the items of one location."""
+
+    def __init__(
+        self,
+        location: Location,
+        releases: Sequence[Release],
+        revocations: Sequence[Revocation],
+        shipped: ShippedList,
+    ) -> None:
+        self.location, self.releases, self._shipped = location, releases, shipped
+        self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
+        self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
+        self._listed_names = {name for listed, name, _ in shipped if listed == location.text}
+        self._by_hash, self._by_version = (
+            defaultdict[str, list[Release]](list),
+            defaultdict[str, list[Release]](list),
+        )
+        for release in releases:
+            self._by_version[release.version].append(release)
+            for sha256 in release.artifacts:
+                self._by_hash[sha256].append(release)
+
+    def has_approved(self, sha256: str) -> bool:
+        """Return whether a quorum ever approved these bytes for the location."""
+        return sha256 in self._by_hash
+
+    def releases_named_by(self, item: Item) -> list[Release]:
+        """Return the releases whose version fits an item's version or tag, whatever its bytes are."""
+        if self.location.kind == "npm":
+            return self._by_version.get(item.version, [])
+        return [
+            release for release in self.releases if item.version and tag_fits(item.version, release.version)
+        ]
+
+    def _is_bound(self, item: Item, release: Release) -> bool:
+        has_name = item.name.rpartition("/")[2] in release.artifacts[item.sha256]
+        if self.location.kind == "npm":
+            return item.version == release.version
+        if self.location.kind in ("pypi", "crates"):
+            return has_name
+        return tag_fits(item.version, release.version) and (has_name or self.location.kind != "github")
+
+    def judge(self, seen: Sighting, *, tags_start_requests: bool, was_approved: bool) -> Row:
+        """Return the conclusion about an item. ``was_approved`` says whether its name had other, good bytes."""
+        item = seen.item
+        label, same_bytes = (
+            self._shipped.get((self.location.text, *item.key)),
+            self._by_hash.get(item.sha256, []),
+        )
+        bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
+        bound += self._by_version.get(item.note, [])
+
+        def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
+            return Row(location=self.location, seen=seen, status=status, release=release, reason=reason)
+
+        if label is Label.BAD:
+            return row(Status.INVALID, reason="is listed as bad")
+        if valid := next((release for release in bound if release.is_valid), None):
+            return row(Status.APPROVED, valid)
+        if bound:
+            return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
+        if label is Label.KEPT:
+            is_revoked = item.sha256 in self._revoked_hashes or version_of(item) in self._revoked_versions
+            return row(Status.INVALID, reason="was revoked or is on hold") if is_revoked else row(Status.KEPT)
+        if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
+            return row(Status.UNKNOWN)
+        is_new_name = not was_approved and item.name not in self._listed_names
+        if tags_start_requests and is_new_name and item.name == item.tag and not self.releases_named_by(item):
+            return row(Status.IGNORED)
+        if same_bytes:
+            reason = f"has approved bytes, but {item.problem or f'they belong to {same_bytes[0].ceremony.release}'}"
+        elif is_new_name:
+            reason = f"is unreadable: {item.problem}" if item.problem else "was not approved"
+        else:
+            reason = "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
+        return row(Status.UNAPPROVED, reason=reason)
+
+    def judge_all(self, sightings: Sightings, *, tags_start_requests: bool) -> list[Row]:
+        """Return the rows for all items, in the order in which the monitor first saw them."""
+        rows, good_names = [], set[str]()
+        for seen in sorted(sightings.values(), key=lambda seen: (seen.since, seen.item.name)):
+            is_known = seen.item.name in good_names
+            rows.append(
+                row := self.judge(seen, tags_start_requests=tags_start_requests, was_approved=is_known)
+            )
+            good_names |= {seen.item.name} if row.release else set()
+        return rows
+
+
+def version_of(item: Item) -> str:
+    """Return the version that an item's tag or file name states, without a leading ``v``."""
+    found = re.search(r"-(\d[^-]*)(-.*\.whl|\.tar\.gz|\.zip|\.crate)$", item.name)
+    return (item.version or (found[1] if found else "")).removeprefix("v")
+
+
+def subject_of(row: Row, *, for_message: bool = False) -> str:
+    """Return the words that start a sentence about an item, with its untrusted name quoted.
+
+    A notification omits a name that could contain a sentence or a link, because it could be used for phishing.
+    """
+    item = row.seen.item
+    name = item.tag or item.name
+    if for_message and not re.fullmatch(
+        r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?", name
+    ):
+        return f"An item at {row.location}"
+    kind = (
+        "branch"
+        if item.name.startswith("branch ")
+        else "tag"
+        if item.tag
+        else "version"
+        if item.name == item.version
+        else "file"
+    )
+    return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
+
+
+def find_problem(row: Row, same_name: Sequence[Row]) -> tuple[Severity, str] | None:
+    """Return the severity and the end of a sentence about an item, given all rows with its name."""
+    seen, item = row.seen, row.seen.item
+    is_available = seen.is_served and not item.is_withdrawn
+    if row.status is Status.UNAPPROVED:
+        reason = (
+            "was published and removed before it could be checked"
+            if item.fingerprint == REMOVED
+            else row.reason
+        )
+        suffix = "" if seen.is_served or item.fingerprint == REMOVED else " It is no longer served."
+        return Severity.CRITICAL, f"{reason}.{suffix}"
+    if row.status is Status.INVALID and is_available:
+        return Severity.CRITICAL, f"{row.reason}, but is still served."
+    if row.status not in (Status.APPROVED, Status.KEPT):
+        return None
+    if item.tag and seen.is_served and any(_is_newer(other, row) for other in same_name):
+        return Severity.CRITICAL, "was moved back to an earlier release."
+    is_replaced = any(other.seen.is_served for other in same_name if other is not row)
+    if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
+        return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
+    return None
+
+
+def _is_newer(other: Row, row: Row) -> bool:
+    """Return whether a tag once pointed to something that is still acceptable, and is newer than ``row``.
+
+    A newer release was approved later and does not have a lower version number. Requiring both keeps a backport
+    or a ratification from looking like a rollback.
+    """
+    if other.status not in (Status.APPROVED, Status.KEPT):
+        return False
+    if other.release is None or row.release is None:
+        return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
+    is_later = (
+        other.release.approved_at > row.release.approved_at and other.release.version != row.release.version
+    )
+    return is_later and version_numbers(other.release.version) >= version_numbers(row.release.version)
+
+
+def version_numbers(version: str) -> list[int]:
+    """Return the leading numbers of a version, for sorting."""
+    return [int(number) for number in re.findall(r"\d+", re.split(r"[^\d.]", version.removeprefix("v"))[0])]
+
+
+def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Iterator[str]:
+    """Yield a warning for each valid release whose receipts disagree with what the location has served."""
+    served, outcomes = {row.seen.item.sha256 for row in rows}, defaultdict[str, list[Receipt]](list)
+    for release in judge.releases:
+        receipts = release.ceremony.declarations(Receipt)
+        outcomes[release.ceremony.release] += [own for own in receipts if own.target == release.target.name]
+    for release in (release for release in judge.releases if release.is_valid and release.target.publisher):
+        name, found = release.ceremony.release, release.artifacts.keys() & served
+        receipts = outcomes[name]
+        expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
+        has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
+        if found and not has_started and any(target.name == release.target.name for target in expected):
+            yield f"{judge.location} serves {name}, but its publisher did not deliver it. Someone else may have credentials."
+        delivered = [
+            receipt.signed_at for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED
+        ]
+        # The manifests of an image's platforms have no tags.
+        is_served = bool(found) if judge.location.kind == "oci" else len(found) == len(release.artifacts)
+        if delivered and not is_served and delivered[-1] + MAX_DELIVERY_DELAY < at:
+            yield f"The publisher delivered {name} over an hour ago, but {judge.location} does not serve all of it."

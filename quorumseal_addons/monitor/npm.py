@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads an npm package, and compares the registry's metadata with an approved tarball.
+
+The uploader writes the metadata separately from the tarball, and npm acts on the metadata. Approved bytes with
+an extra dependency or install script in the metadata would therefore run unapproved code. This attack is known
+as manifest confusion.
+"""
+
+import hashlib
+import io
+import json
+import posixpath
+import tarfile
+from base64 import b64encode
+from collections.abc import Iterator
+from typing import Any, Final
+
+from quorumseal.frozen import replace
+from quorumseal_addons.monitor.items import Item, fingerprint_of
+
+REMOVED: Final = fingerprint_of("removed")
+"""The fingerprint of a version that was published and removed, of which only the name is known."""
+_INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
+
+
+def read_packument(data: bytes) -> Iterator[Item]:
+    """Yield the versions, removed versions, and dist-tags in a package's metadata document."""
+    document = json.loads(data)
+    versions = {
+        version: _read_version(version, manifest) for version, manifest in document["versions"].items()
+    }
+    yield from versions.values()
+    for tag, version in document["dist-tags"].items():
+        missing = Item(name="", fingerprint=fingerprint_of(version), problem="it points to no version")
+        yield replace(versions.get(str(version), missing), name=f"tag {tag}", tag=tag)
+    for version in document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}:
+        yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
+
+
+def _read_version(version: str, manifest: Any) -> Item:
+    try:
+        dist = manifest["dist"]
+        metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity")}
+        return Item(
+            name=version,
+            # Without an integrity value, npm relies on SHA-1 or on nothing, so the URL matters as well.
+            fingerprint=fingerprint_of(
+                metadata, dist.get("integrity") or [dist.get("shasum"), dist["tarball"]]
+            ),
+            version=version,
+            is_withdrawn=bool(manifest.get("deprecated")),
+            url=str(dist["tarball"]),
+            metadata=json.dumps(metadata),
+        )
+    except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.
+        problem = "its metadata cannot be read"
+        return Item(name=version, fingerprint=fingerprint_of(manifest), version=version, problem=problem)
+
+
+def _what_installers_use(manifest: Any) -> dict[str, Any]:
+    """Return the fields that decide which code is installed and run, normalized as ``npm publish`` does."""
+
+    def table(name: str) -> Any:
+        return manifest.get(name) or {}
+
+    programs = {manifest["name"]: table("bin")} if isinstance(table("bin"), str) else table("bin")
+    scripts = {name: table("scripts")[name] for name in _INSTALL_SCRIPTS if name in table("scripts")}
+    bundled = table("bundleDependencies") or table("bundledDependencies")
+    return {
+        "name": manifest["name"],
+        "version": manifest["version"].removeprefix("v").partition("+")[0],
+        "dependencies": {**table("dependencies"), **table("optionalDependencies")},
+        "peer dependencies": table("peerDependencies"),
+        "optional peers": sorted(
+            name for name, meta in table("peerDependenciesMeta").items() if meta.get("optional")
+        ),
+        "bundled dependencies": sorted(table("dependencies") if bundled is True else bundled),
+        "bin": {posixpath.basename(name): posixpath.normpath(path) for name, path in programs.items()},
+        # npm adds this script to a package that has a binding.gyp file, and it does nothing without that file.
+        "install scripts": {name: script for name, script in scripts.items() if script != "node-gyp rebuild"},
+    }
+
+
+def find_difference(item: Item, tarball: bytes) -> str:
+    """Describe how the metadata differs from a tarball, if it does. Only approved bytes may be passed."""
+    try:
+        with tarfile.open(fileobj=io.BytesIO(tarball)) as archive:
+            files = {member.name.partition("/")[2]: member for member in archive if member.isfile()}
+            manifest = json.load(archive.extractfile(files["package.json"]) or io.BytesIO())
+        if not manifest.get("bin") and (directory := (manifest.get("directories") or {}).get("bin")):
+            prefix = posixpath.normpath(directory) + "/"
+            manifest["bin"] = {path: path for path in files if path.startswith(prefix) and "/." not in path}
+        expected = _what_installers_use(manifest)
+    except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
+        return "its package.json cannot be read"
+    # npm accepts any one of several digests, so a second digest would allow a second tarball.
+    expected["digest"] = f"sha512-{b64encode(hashlib.sha512(tarball).digest()).decode()}"
+    served = json.loads(item.metadata)
+    fields = ", ".join(name for name in expected if expected[name] != served[name])
+    return fields and f"the registry's metadata differs from the tarball in: {fields}"

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs checks continuously, and announces their findings.
+
+The monitor sends its own notifications, because a hostile coordinator would drop them. It also announces each
+new policy and revocation, so that people can notice when the coordinator hides one from it. The heartbeat is
+sent only if a check was complete and everything was announced, so silence always means that something is wrong.
+"""
+
+import sys
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from quorumseal.addon_api.host_interfaces import AgentHost, reporting
+from quorumseal.errors import UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.rules.log_state import LogState, revocations_of
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.system.http_client import HttpRequestError, fetch
+from quorumseal.system.settings import reading_settings
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.screen import Screen
+from quorumseal_addons.monitor.advice import draw_finding
+from quorumseal_addons.monitor.check import open_monitor, read_monitor_settings
+from quorumseal_addons.monitor.findings import Finding
+from quorumseal_addons.monitor.items import fingerprint_of
+from quorumseal_addons.notifications.notification import (
+    Channel,
+    DeliveryError,
+    Message,
+    Notification,
+    everybody,
+)
+from quorumseal_addons.notifications.settings import read_settings
+
+REPEAT_INTERVAL: Final = timedelta(hours=1)
+MAX_INCOMPLETE_TIME: Final = timedelta(minutes=10)
+_MAX_LISTED: Final = 10
+_KINDS: Final = {
+    Severity.CRITICAL: ("monitor-critical", "critical finding"),
+    Severity.UNKNOWN: ("monitor-incomplete", "incomplete check"),
+    Severity.WARNING: ("monitor-warning", "warning"),
+    Severity.FACT: ("monitor-news", "log update"),
+}
+
+
+class Watcher:
+    """Checks the policy's targets at an interval, and tells the terminal and each channel what it finds."""
+
+    def __init__(self, host: AgentHost) -> None:
+        self._host, self._monitor = host, open_monitor(host, {})
+        self._settings = read_monitor_settings(host)
+        self._channels: dict[str, Channel | None] = {"": None}
+        """The channels by name. The one without a name is the terminal."""
+        with reading_settings(host.settings_file, "notifications") as fields:
+            self._channels |= read_settings(fields, host.directory).channels if fields.names() else {}
+        self._complete_at = datetime.now(UTC)
+        self._sent: dict[tuple[str, Finding], datetime] = {}
+
+    def run(self, stop: threading.Event) -> None:
+        """Check until ``stop`` is set. An error in one check does not prevent the next check."""
+        while not stop.is_set():
+            started = time.monotonic()
+            with reporting(self._host, "monitor"):
+                self.check_once()
+            stop.wait(max(0, started + self._settings.interval_seconds - time.monotonic()))
+
+    def check_once(self) -> None:
+        """Run one check, announce what is due, and send the heartbeat if nothing failed."""
+        findings = [Finding(severity=Severity.UNKNOWN, text="The check failed. See the agent's output.")]
+        with reporting(self._host, "monitor", "the check"):
+            findings = [
+                found
+                for found in self._monitor.check(self._host).findings
+                if found.severity is not Severity.FACT
+            ]
+        at, (state, history) = datetime.now(UTC), self._host.stored_log()
+        is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
+        self._complete_at = at if is_complete else self._complete_at
+        findings += _news(state, history)
+        current = set(findings)
+        self._sent = {key: sent_at for key, sent_at in self._sent.items() if key[1] in current}
+        failures = len(self._channels) * len(_KINDS)
+        for severity in _KINDS:
+            for name in self._channels:
+                with reporting(self._host, "monitor", f"{severity} notifications by {name}"):
+                    if not (
+                        name and severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
+                    ):
+                        self._announce(
+                            name, [found for found in findings if found.severity is severity], state, at
+                        )
+                    failures -= 1
+        if is_complete and not failures and self._settings.heartbeat:
+            try:
+                fetch(self._settings.heartbeat, max_bytes=1 << 16, seconds=10)
+            except HttpRequestError as error:
+                raise UserFacingError(
+                    "monitor.heartbeat", f"the heartbeat failed: {error}", "Check its URL."
+                ) from None
+
+    def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
+        """Announce findings of one severity. Those that affect the exit code are repeated every hour."""
+        if not findings:
+            return
+        is_repeated, ledger = (
+            findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN),
+            self._monitor.ledger,
+        )
+        told = {} if is_repeated else ledger.load(f"told {name}")
+        new = [
+            found
+            for found in findings
+            if (name, found) not in self._sent and found.key + found.text not in told
+        ]
+        old = [
+            found
+            for found in findings
+            if is_repeated and self._sent.get((name, found), at) + REPEAT_INTERVAL <= at
+        ]
+        if not (due := new + old):
+            return
+        if channel := self._channels[name]:
+            _send(channel, due, state, at)
+        else:
+            for finding in due[:_MAX_LISTED]:
+                draw_finding(finding, Screen(sys.stderr))
+        self._sent |= {(name, finding): at for finding in due}
+        if not is_repeated:
+            ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
+
+
+def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
+    text = f"The monitor follows policy number {len(state.policy.lineage)}."
+    yield Finding(severity=Severity.FACT, text=text, key=state.policy.digest)
+    for outcome in reversed(revocations_of(state, history)):
+        if revocation := outcome.revocation:
+            event = "put on hold" if revocation.until else "revoked"
+            text = f"The monitor knows that {revocation.product}@{revocation.version} was {event}."
+            yield Finding(severity=Severity.FACT, text=text, key=outcome.commit)
+
+
+def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
+    """Send one message about all the findings, so that a flood of items is not a flood of messages."""
+    organization, (kind, noun) = state.root.organisation, _KINDS[findings[0].severity]
+    lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
+    lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
+    subject = f"Registry monitor: {count_text(len(findings), noun)}"
+    about = fingerprint_of(organization, str(at), lines)
+    notification = Notification(
+        kind=kind,
+        about=about,
+        at=at,
+        to=everybody(state),
+        subject=subject,
+        paragraphs=(" ".join(lines)[:2500],),
+    )
+    groups, failures = list(channel.group(sorted(filter(channel.reaches, notification.to)))), []
+    for names in groups:
+        message = Message(
+            id=fingerprint_of(about, names),
+            organisation=organization,
+            release=None,
+            notification=notification,
+            to=names,
+            subject=subject,
+            command="quorumseal monitor",
+            link=None,
+        )
+        try:
+            channel.deliver(message, at=at)
+        except DeliveryError as error:  # One rejected address must not keep the message from the others.
+            failures.append(error)
+            if error.is_down:
+                raise
+    # A message that reached somebody is not sent again, because the others would then get it every minute.
+    if len(failures) == len(groups):
+        raise failures[0] if failures else DeliveryError("the channel reaches no member and not audit")
