@@ -72,7 +72,7 @@ class AgentHost(AddOnHost, Protocol):
 
     @property
     def fetch_prefixes(self) -> Sequence[str]:
-        """The ``fetch`` setting, which lists the private addresses and image repositories that may be read."""
+        """The ``fetch`` setting, which lists the permitted private addresses and image repositories."""
 
     @property
     def agent_key(self) -> PrivateKey:

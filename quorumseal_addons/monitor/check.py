@@ -93,10 +93,10 @@ class Monitor:
         if sync_error:
             # An outage does not stop the check. Any other failure may mean that the coordinator is hostile.
             severity = Severity.FACT if sync_error.code == "coordinator.unreachable" else Severity.UNKNOWN
-            text = f"{sync_error.reason}. This computer's copy of the log ends at {time_text(state.witness_state.at)}."
+            text = f"{sync_error.reason}. The local log ends at {time_text(state.witness_state.at)}."
             findings.append(Finding(severity=severity, text=text))
         if shipped is None:
-            text = "The policy's list of acknowledged items cannot be downloaded, so those items may be reported."
+            text = "The policy's shipped.txt cannot be downloaded, so acknowledged items may be reported."
             advice = "An administrator can upload the list again:"
             command = "quorumseal policy edit --shipped shipped.txt"
             findings.append(Finding(severity=Severity.UNKNOWN, text=text, advice=advice, commands=(command,)))
@@ -265,7 +265,7 @@ def _log_findings(state: LogState, *, at: datetime) -> Iterator[Finding]:
         yield _cannot_tell("The policy has no target with a location that the monitor can read.")
     for target in state.settings.targets or ():
         if target.location and target.location not in monitored:
-            text = f"The target {target.name} is not monitored, because the monitor cannot read {target.location}."
+            text = f"The target {target.name} is not monitored, because its kind of location is unknown."
             yield Finding(severity=Severity.FACT, text=text)
     if state.witness_state.at + MAX_LOG_AGE < at:
         yield _cannot_tell(

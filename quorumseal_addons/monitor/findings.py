@@ -61,7 +61,7 @@ class Row(Frozen):
 
     @property
     def is_late(self) -> bool:
-        """Whether the item was served before it was approved, allowing for a difference between the clocks."""
+        """Whether the item was served before it was approved, with a tolerance for clock skew."""
         return self.release is not None and self.seen.since + _CLOCK_TOLERANCE < self.release.approved_at
 
 
@@ -130,7 +130,7 @@ class Judge:
         return tag_fits(item.version, release.version) and (has_name or self.location.kind != "github")
 
     def judge(self, seen: Sighting, *, tags_start_requests: bool, was_approved: bool) -> Row:
-        """Return the conclusion about an item. ``was_approved`` says whether its name had other, good bytes."""
+        """Return the conclusion about an item. ``was_approved`` refers to earlier items of this name."""
         item = seen.item
         label, same_bytes = (
             self._shipped.get((self.location.text, *item.key)),
@@ -157,7 +157,8 @@ class Judge:
         if tags_start_requests and is_new_name and item.name == item.tag and not self.releases_named_by(item):
             return row(Status.IGNORED)
         if same_bytes:
-            reason = f"has approved bytes, but {item.problem or f'they belong to {same_bytes[0].ceremony.release}'}"
+            problem = item.problem or f"its name does not fit {same_bytes[0].ceremony.release}"
+            reason = f"has approved bytes, but {problem}"
         elif is_new_name:
             reason = f"is unreadable: {item.problem}" if item.problem else "was not approved"
         else:
@@ -185,7 +186,7 @@ def version_of(item: Item) -> str:
 def subject_of(row: Row, *, for_message: bool = False) -> str:
     """Return the words that start a sentence about an item, with its untrusted name quoted.
 
-    A notification omits a name that could contain a sentence or a link, because it could be used for phishing.
+    A notification omits a name that could contain a sentence or a link, to prevent phishing.
     """
     item = row.seen.item
     name = item.tag or item.name
@@ -232,8 +233,8 @@ def find_problem(row: Row, same_name: Sequence[Row]) -> tuple[Severity, str] | N
 def _is_newer(other: Row, row: Row) -> bool:
     """Return whether a tag once pointed to something that is still acceptable, and is newer than ``row``.
 
-    A newer release was approved later and does not have a lower version number. Requiring both keeps a backport
-    or a ratification from looking like a rollback.
+    A newer release was approved later and does not have a lower version number. Requiring both keeps a
+    backport or a ratification from looking like a rollback.
     """
     if other.status not in (Status.APPROVED, Status.KEPT):
         return False
@@ -262,11 +263,11 @@ def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Ite
         expected = published_targets(settings_of(release.ceremony.policy), release.target.product)
         has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
         if found and not has_started and any(target.name == release.target.name for target in expected):
-            yield f"{judge.location} serves {name}, but its publisher did not deliver it. Someone else may have credentials."
+            yield f"{name} reached {judge.location} without its publisher. Someone else may have credentials."
         delivered = [
             receipt.signed_at for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED
         ]
         # The manifests of an image's platforms have no tags.
         is_served = bool(found) if judge.location.kind == "oci" else len(found) == len(release.artifacts)
         if delivered and not is_served and delivered[-1] + MAX_DELIVERY_DELAY < at:
-            yield f"The publisher delivered {name} over an hour ago, but {judge.location} does not serve all of it."
+            yield f"{name} was delivered over an hour ago, but {judge.location} does not serve all of it."

@@ -41,7 +41,7 @@ class Item(Frozen, kw_only=True):
     sha256: str = ""
     """The hash to look for among the approved artifacts. If it is empty, ``url`` must be downloaded first."""
     version: str = ""
-    """The npm version, or the tag that must fit the release's version. Other items are bound by their name."""
+    """The npm version, or the tag that must fit the release's version. Files are bound by their names."""
     tag: str = ""
     """The name of the tag, if the item is one. Unlike other items, a tag can legitimately move."""
     is_withdrawn: bool = False

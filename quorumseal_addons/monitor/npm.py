@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads an npm package, and compares the registry's metadata with an approved tarball.
 
-The uploader writes the metadata separately from the tarball, and npm acts on the metadata. Approved bytes with
-an extra dependency or install script in the metadata would therefore run unapproved code. This attack is known
-as manifest confusion.
+The uploader writes the metadata separately from the tarball, and npm acts on the metadata. Approved bytes
+with an extra dependency or install script in the metadata would therefore run unapproved code. This attack is
+known as manifest confusion.
 """
 
 import hashlib
@@ -76,7 +76,7 @@ def _what_installers_use(manifest: Any) -> dict[str, Any]:
         ),
         "bundled dependencies": sorted(table("dependencies") if bundled is True else bundled),
         "bin": {posixpath.basename(name): posixpath.normpath(path) for name, path in programs.items()},
-        # npm adds this script to a package that has a binding.gyp file, and it does nothing without that file.
+        # npm adds this script to a package with a binding.gyp file. It does nothing without that file.
         "install scripts": {name: script for name, script in scripts.items() if script != "node-gyp rebuild"},
     }
 

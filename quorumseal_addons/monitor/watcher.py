@@ -3,7 +3,7 @@
 
 The monitor sends its own notifications, because a hostile coordinator would drop them. It also announces each
 new policy and revocation, so that people can notice when the coordinator hides one from it. The heartbeat is
-sent only if a check was complete and everything was announced, so silence always means that something is wrong.
+sent only if a check was complete and everything was announced, so a missing heartbeat means trouble.
 """
 
 import sys
