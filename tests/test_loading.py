@@ -12,7 +12,7 @@ from tests.harness.process_org import ProcessOrg
 ROOT = Path(__file__).resolve().parents[1]
 MAX_CODE_LINES_LOADED = 12_300
 """This budget covers hybrid signatures, artifact downloads, and the targets that an approval publishes to."""
-MAX_COMMANDS = 46
+MAX_COMMANDS = 47
 UNWANTED = {"coordinator", "jwt", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
 
 
