@@ -20,9 +20,7 @@ def draw_finding(finding: Finding, screen: Screen) -> None:
 def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple[str, ...]]:
     """Return the advice and the commands for an item. Each untrusted name is one quoted argument."""
     is_intrusion = row.status is not Status.INVALID
-    advice = (
-        "If this was not intended, replace every token and report it to the registry." if is_intrusion else ""
-    )
+    advice = "If this was not intended, replace every token and notify the registry." if is_intrusion else ""
     if not row.seen.is_served:
         return advice, ()
     step, commands = _steps(row, judge, same_name)

@@ -71,8 +71,10 @@ class Options(AgentOptions, YesOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("locations", nargs="*", metavar="LOCATION", help="add a location to the file")
-    parser.add_argument("--accept", action="store_true", help="list unapproved items in shipped.txt")
+    parser.add_argument(
+        "locations", nargs="*", metavar="LOCATION", help="a location to check (--accept saves it)"
+    )
+    parser.add_argument("--accept", action="store_true", help="add the unapproved items to shipped.txt")
     parser.add_argument("--shipped", metavar="FILE", help="check against this file, without an agent")
     parser.add_argument(
         "--token-file",
@@ -127,7 +129,9 @@ def run(options: Options) -> int:
         if any(row.status is Status.UNAPPROVED for row in report.rows):
             named = "".join(f" {shell_quote(location)}" for location in options.locations)
             screen.line()
-            screen.command("After you have investigated, list these items:", f"{again}{named} --accept")
+            screen.command(
+                "To acknowledge these items after you have investigated:", f"{again}{named} --accept"
+            )
     return ExitCode.REFUSED if critical else ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
 
 
@@ -237,7 +241,7 @@ def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: 
     if new:
         screen.line()
         screen.line(
-            '"kept" allows an item to be served. If you do not recognize one, change its line to "bad".'
+            '"kept" allows an item to be served. If one is not yours, change its label to "bad" afterward.'
         )
         if not (yes or is_confirmed(f"write {shell_quote(path)}")):
             raise UserFacingError(
@@ -249,10 +253,10 @@ def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: 
             path, write_shipped({**report.shipped, **{key: label for key, (_, label) in new.items()}})
         )
         if is_alone:
-            screen.command("The file is written. Run this on a schedule:", again)
+            screen.command("Wrote the file. Run this on a schedule:", again)
         else:
             screen.command(
-                "The draft is written. An administrator proposes it with:",
-                f"quorumseal policy edit --shipped {path}",
+                "Wrote the draft. An administrator proposes it with:",
+                f"quorumseal policy edit --shipped {shell_quote(path)}",
             )
     return ExitCode.CANNOT_TELL if report.having(Severity.UNKNOWN) else ExitCode.DONE

@@ -68,6 +68,7 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     assert "quorumseal.kernel.verifier" in loaded
     assert sum(map(count_code_lines, ours)) <= MAX_CODE_LINES_LOADED
     unwanted = {
+        "quorumseal_addons.monitor",
         "quorumseal.kernel.witness_checks",
         "quorumseal.system.http_client",
         "quorumseal.consumer.verify_manifest",
