@@ -72,4 +72,4 @@ def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[
             return "Delete it:", [
                 ["gh", "release", "delete-asset", "--repo", name, "--", item.version, asset]
             ]
-    return "Yank or delete it on the index's website, because Python indexes have no command for that.", []
+    return "Then yank or delete the file on the index's website.", []

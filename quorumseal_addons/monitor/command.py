@@ -241,7 +241,7 @@ def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: 
     if new:
         screen.line()
         screen.line(
-            '"kept" allows an item to be served. If one is not yours, change its label to "bad" afterward.'
+            '"kept" allows an item to be served, and "bad" marks an incident. You can edit these labels.'
         )
         if not (yes or is_confirmed(f"write {shell_quote(path)}")):
             raise UserFacingError(

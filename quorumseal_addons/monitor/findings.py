@@ -142,7 +142,8 @@ class Judge:
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(location=self.location, seen=seen, status=status, release=release, reason=reason)
 
-        if label is Label.BAD:
+        # A dist-tag of a bad version is bad too. Otherwise, the advice could be to point the tag back to it.
+        if Label.BAD in (label, self._shipped.get((self.location.text, item.version, item.fingerprint))):
             return row(Status.INVALID, reason="is listed as bad")
         if valid := next((release for release in bound if release.is_valid), None):
             return row(Status.APPROVED, valid)

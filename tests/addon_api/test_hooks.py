@@ -36,6 +36,8 @@ import quorumseal_addons.images.verification
 import quorumseal_addons.inspect.compare_command
 import quorumseal_addons.inspect.diff.worker
 import quorumseal_addons.inspect.inspector
+import quorumseal_addons.monitor.command
+import quorumseal_addons.monitor.service
 import quorumseal_addons.notifications.service
 import quorumseal_addons.release_key.create_command
 import quorumseal_addons.release_key.platform_signing.verification
@@ -124,6 +126,7 @@ def test_every_service_accepts_the_host_that_runs_it() -> None:
     in_agent: list[Service[AgentHost]] = [
         quorumseal_addons.release_key.threshold.holder_service,
         quorumseal_addons.dashboard.phone.page_integrity,
+        quorumseal_addons.monitor.service,
     ]
     in_coordinator: list[Service[SubscriberHost]] = [
         quorumseal_addons.release_key.service,
@@ -195,6 +198,7 @@ def test_every_command_module_implements_the_command_protocol() -> None:
         command(quorumseal_addons.dashboard.phone.page_command),
         command(quorumseal_addons.exports.policy_command),
         command(quorumseal_addons.exports.approvals_command),
+        command(quorumseal_addons.monitor.command),
         command(quorumseal_addons.audit.query_command),
         command(quorumseal_addons.audit.check_command),
         command(quorumseal_addons.audit.export_command),

@@ -411,7 +411,7 @@ complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l status -r
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l to -rF -d 'the output directory, which must not exist yet'
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l allow-demo -d 'accept a demo release from quorumseal try'
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l json -d 'print the result as JSON'
-complete -c quorumseal -n '__quorumseal_after "monitor *"' -l accept -d 'list unapproved items in shipped.txt'
+complete -c quorumseal -n '__quorumseal_after "monitor *"' -l accept -d 'add the unapproved items to shipped.txt'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l shipped -rF -d 'check against this file, without an agent'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l token-file -x -d 'read a host'"'"'s token from a file'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l all -d 'list every item and its approval'
