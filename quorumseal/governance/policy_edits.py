@@ -146,9 +146,7 @@ def _amend(config: PolicyConfig, options: PolicyEditOptions) -> PolicyConfig:
         account for account in config.settings.accounts or () if account.name not in options.remove
     )
     targets = tuple(
-        replace(target, publisher=None, manual=None, break_glass=None)
-        if target.publisher in options.remove
-        else target
+        replace(target, publisher=None, manual=None) if target.publisher in options.remove else target
         for target in config.settings.targets or ()
     )
     return replace(

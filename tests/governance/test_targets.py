@@ -78,12 +78,12 @@ def test_a_change_to_any_field_is_displayed_and_needs_attention(was: str, now: s
 
 
 def test_removing_a_publisher_keeps_its_targets_and_says_to_revoke_its_credentials() -> None:
-    org = OrgFromPolicyFile(WITH + "manual = true\n")
+    org = OrgFromPolicyFile(WITH + "manual = true\nbreak_glass = true\n")
     before = org.state
     org.grant(remove=names("ci"))
-    assert [(target.location, target.publisher) for target in org.settings.targets or ()] == [
-        ("pypi:widget", None)
-    ]
+    assert [
+        (target.location, target.publisher, target.break_glass) for target in org.settings.targets or ()
+    ] == [("pypi:widget", None, True)]
     changes = compare_policies(before.root, before.policy, org.state.root, org.state.policy)
     assert any(
         change.weakens and "revoke its registry credentials" in change_text(change) for change in changes
@@ -123,3 +123,19 @@ def test_an_unsafe_or_inconsistent_target_is_refused(was: str, now: str, why: st
 def test_the_machine_signer_of_a_ci_job_cannot_be_a_publisher(roles: str) -> None:
     policy = WITH.replace('["publishers"]', roles) + FakeOidcIssuer().policy_lines("rita", "ci")
     assert re.search("No rule allows ci|ci is a publisher", error_of(lambda: first_proposal(policy)))
+
+
+@pytest.mark.parametrize(
+    ("added", "text"),
+    [
+        ("break_glass = true", "accepts break-glass releases"),
+        ("tags_start_requests = true", "ignores new tags"),
+    ],
+)
+def test_a_relaxed_target_without_a_publisher_needs_attention(added: str, text: str) -> None:
+    monitored = WITH.replace('publisher = "ci"', "").replace("pypi:widget", "git:https://acme.example/widget")
+    ((change, weakens),) = differences(monitored, monitored + added)
+    assert (weakens, change.count(text), text in change.partition("Old target")[0]) == (True, 1, True)
+    config = read_policy_config(monitored + added)
+    assert read_policy_config(write_policy_config(config)) == config
+    assert read_policy_config(monitored + added.replace("true", "false")) == read_policy_config(monitored)

@@ -36,6 +36,7 @@ MONITORED = replace(PYPI, publisher=None)
                     "PyPI:widget",
                     "pypi:widget\n",
                     "pypi:a b",
+                    "npm:a https://alice:secret@acme.example",
                     "pypi:\u202ea",
                     "git:--upload-pack",
                 ),
@@ -67,7 +68,14 @@ def test_a_malformed_target_makes_the_settings_unreadable(changes: dict[str, Any
 
 
 @pytest.mark.parametrize(
-    "location", [None, "npm:@acme/widget", "oci:localhost:5000/a", "git:https://acme.example/a"]
+    "location",
+    [
+        None,
+        "npm:@acme/widget",
+        "oci:localhost:5000/a",
+        "git:https://acme.example/a",
+        "npm:a https://acme.example/npm/",
+    ],
 )
 def test_ordinary_locations_are_readable(location: str | None) -> None:
     assert has_readable_settings(replace(POLICY, **with_targets(replace(WHEELS, location=location))))

@@ -12,10 +12,13 @@ from typing import Any
 
 import pytest
 
+from coordinator.artifacts.retention import find_shipped_lists
 from coordinator.artifacts.service import ArtifactService
 from coordinator.artifacts.store import DirectoryStore
+from coordinator.membership.membership import MAX_PROPOSALS_PER_CALLER
 from coordinator.process.limits import MIB
 from quorumseal.frozen import replace
+from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.kernel.statements import Request
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.statement_notes import RequestNotes
@@ -315,3 +318,58 @@ def test_transfers_do_not_use_the_callers_ordinary_budget(org: GrpcOrg) -> None:
     before = set(org.api._dispatcher._accounts)
     assert download(org, LARGE, by="dan") is None
     assert set(org.api._dispatcher._accounts) == before
+
+
+def propose_list(org: GrpcOrg, content: bytes, by: str = "alice") -> None:
+    """Propose a policy that names a ``shipped.txt``. With enough signatures, it is adopted."""
+    notes = {**(org.state.policy.notes or {}), "shipped": f"sha256:{sha256(content).hexdigest()}"}
+    org.link("alice").put_proposal(org.propose(by, notes=notes))
+
+
+def upload_list(org: GrpcOrg, content: bytes, by: str = "alice") -> str | None:
+    Path("upload").write_bytes(content)
+    return code_of(lambda: upload_artifact(org.link(by), "", sha256(content).digest(), "upload"))
+
+
+def test_only_an_administrator_uploads_a_list_and_only_if_a_policy_names_it(org: GrpcOrg) -> None:
+    assert upload_list(org, LARGE) == "storage.unnamed"
+    propose_list(org, LARGE)
+    assert upload_list(org, LARGE, by="dan") == "storage.not_allowed"
+    propose_list(org, huge := bytes(MAX_SHIPPED_BYTES + 1))
+    assert (upload_list(org, huge), bytes_on_disk(org)) == ("limit.size", 0)
+    assert upload_list(org, LARGE) is download(org, LARGE, by="bob") is None
+
+
+def test_a_list_is_kept_from_its_proposal_until_a_policy_replaces_it(org: GrpcOrg) -> None:
+    propose_list(org, b"first")
+    assert upload_list(org, b"first") is None
+    restart(org)
+    org.artifacts.sweep()
+    before = org.state
+    propose_list(org, b"first", by="alice bob")
+    # A sweep can read the log's state just before the adoption, and the proposals just after it.
+    assert org.link("bob").get_pending().proposals == ()
+    assert find_shipped_lists(org.storage, before) == {sha256(b"first").digest()}
+    org.artifacts.sweep()
+    assert download(org, b"first") is None
+    propose_list(org, b"second", by="alice bob")
+    assert (upload_list(org, b"second"), download(org, b"first")) == (None, "storage.missing")
+
+
+def test_an_administrator_cannot_fill_the_disk_with_the_lists_of_evicted_proposals(org: GrpcOrg) -> None:
+    for number in range(2 * MAX_PROPOSALS_PER_CALLER):
+        propose_list(org, bytes([number]))
+        assert upload_list(org, bytes([number])) is None
+    assert bytes_on_disk(org) == MAX_PROPOSALS_PER_CALLER
+
+
+def test_an_auditor_downloads_only_the_list_of_the_active_policy(org: GrpcOrg) -> None:
+    invitation = org.invite("erin", auditor=True)
+    org.link(invitation.key).enroll(enrollment_of("erin", invitation.key, key=None))
+    propose_list(org, b"list", by="alice bob")
+    assert upload_list(org, b"list") is upload(org, ask(org, b"secret"), b"secret") is None
+    propose_list(org, b"secret")
+    assert download(org, b"list", by="erin") is None
+    assert (
+        download(org, b"secret", by="erin") == upload_list(org, b"list", by="erin") == "storage.not_allowed"
+    )

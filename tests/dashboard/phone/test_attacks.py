@@ -326,9 +326,18 @@ def test_the_page_names_the_targets_of_the_signed_policy(
     acme: PhoneHarness, phone: PhoneBrowser, unknown: dict[str, Any]
 ) -> None:
     others = replace(PYPI, name="gadget-pypi", product="gadget"), replace(PYPI, name="mirror", publisher=None)
-    targets: Any = [PYPI.to_json() | unknown, *(target.to_json() for target in others)]
+    monitored = (
+        replace(PYPI, name="npm", publisher=None, location="npm:widget https://npm.acme.example"),
+        replace(
+            PYPI, name="tags", publisher=None, location="git:https://acme.example/a", tags_start_requests=True
+        ),
+    )
+    targets: Any = [PYPI.to_json() | unknown, *(target.to_json() for target in (*others, *monitored))]
     policy = with_digest(
-        replace(acme.state.policy, notes={**(acme.state.policy.notes or {}), "targets": targets})
+        replace(
+            acme.state.policy,
+            notes={**(acme.state.policy.notes or {}), "targets": targets, "shipped": f"sha256:{'a' * 64}"},
+        )
     )
     asked = request("rita", policy, now(), notes=RequestNotes(deadline=now() + DAY).to_json())
     said = {

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -73,3 +74,17 @@ def test_one_home_has_one_running_agent(tmp_path: Path) -> None:
     with AgentHome(tmp_path).running():
         assert AgentHome(tmp_path).is_running
     assert not AgentHome(tmp_path).is_running
+
+
+def test_rewriting_the_settings_keeps_the_tables_of_add_ons(tmp_path: Path) -> None:
+    home = AgentHome(tmp_path)
+    settings = AgentSettings(name="ida", organisation="acme", coordinator="a:1", agent_key=tmp_path / "key")
+    home.write_settings(settings)
+    with home.settings_file.open("a") as file:
+        file.write(
+            '[monitor]\n[notifications]\nretry = true\n[notifications."a.b"]\n"npm:ä" = 1\n'
+            '[[notifications.channel]]\nurl = "https://acme.example/\\"\\n"\nevents = ["a", "b"]\n'
+        )
+    before = tomllib.loads(home.settings_file.read_text())
+    home.write_settings(replace(home.read_settings(), key="ssh-agent:new"))
+    assert tomllib.loads(home.settings_file.read_text()) == {**before, "key": "ssh-agent:new"}

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how administrators propose, review, and sign changes to ``shipped.txt``."""
+
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, write_shipped
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.policy_settings import require_settings
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from tests.harness.cli_org import CliOrg
+from tests.harness.process_org import ProcessOrg
+
+HASH = "a" * 64
+TARGET = '\n[targets.npm]\nproduct = "widget"\nfiles = ["*"]\nlocation = "npm:widget"\n'
+
+
+@pytest.fixture
+def people(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> CliOrg:
+    """An organization whose policy came from ``policy edit``, and that adopts fully signed proposals."""
+
+    def put_proposal(proposal: Proposal) -> None:
+        people.link.proposals.append(proposal)
+        if not awaited_signers(proposal, people.org.state):
+            people.org.adopt(proposal)
+            people.link.proposals.clear()
+
+    monkeypatch.setattr(people.link, "put_proposal", put_proposal)
+    name = people.run("alice", "policy edit --renew --yes --json").json["proposal"]
+    people.run("bob", f"policy sign {name} --yes")
+    return people
+
+
+def list_of(**labels: str) -> bytes:
+    return write_shipped({("npm:widget", name, HASH): Label(label) for name, label in labels.items()})
+
+
+def propose(people: CliOrg, data: bytes, options: str = "") -> str:
+    """Propose a list as alice, and return the command with which another administrator signs it."""
+    people.build(data, "shipped.txt")
+    name = people.run("alice", f"policy edit --shipped shipped.txt --yes --json {options}").json["proposal"]
+    return f"policy sign {name} --yes"
+
+
+def adopt(people: CliOrg, data: bytes) -> None:
+    people.run("bob", propose(people, data))
+
+
+def test_every_change_that_excuses_an_item_is_marked(people: CliOrg) -> None:
+    adopt(people, list_of(same="kept", excused="bad", forgotten="bad", found="kept", dropped="kept"))
+    shown = people.run(
+        "bob", propose(people, list_of(same="kept", excused="kept", found="bad", new="kept", evil="bad"))
+    ).text
+    for line in (
+        '! Allow without approval (kept): "new"',
+        '! Allow a known incident (bad becomes kept): "excused"',
+        '! Forget an incident (bad is removed): "forgotten"',
+        '· Acknowledge an incident (bad): "evil"',
+        '· Acknowledge an incident (kept becomes bad): "found"',
+        '· Stop allowing (kept is removed): "dropped"',
+    ):
+        assert f'{line} at "npm:widget", {HASH}' in shown
+    assert ("! Change shipped.txt" in shown, '"same"' in shown, "less " in shown) == (True, False, False)
+
+
+def test_a_name_cannot_escape_its_quotes(people: CliOrg) -> None:
+    shown = people.run("bob", propose(people, list_of(**{'1" at "npm:toy': "kept"}))).text
+    assert '"1\\" at \\"npm:toy" at "npm:widget"' in shown
+
+
+@pytest.mark.parametrize("served", [None, list_of(harmless="bad")], ids=["withheld", "replaced"])
+def test_a_list_that_cannot_be_shown_is_signed_only_with_a_matching_copy(
+    people: CliOrg, served: bytes | None
+) -> None:
+    sign = propose(people, data := list_of(malware="kept"))
+    people.link.artifacts = {sha256(data).digest(): served} if served else {}
+    people.build(list_of(harmless="bad"), "other.txt")
+    for option in "", "--shipped other.txt":
+        refused = people.run("bob", f"{sign} {option}", exit_code=3)
+        assert (refused.code, "harmless" in refused.text) == ("proposal.unsafe", False)
+    assert len(people.link.proposals) == 1
+
+    people.link.artifacts.clear()
+    assert '"malware"' in people.run("bob", f"{sign} --shipped shipped.txt").text
+    assert [*people.link.artifacts.values()] == [data]
+
+
+def test_a_digest_of_something_that_is_not_a_list_is_not_signed(people: CliOrg) -> None:
+    people.link.artifacts[sha256(b"junk").digest()] = b"junk"
+    text = people.run("alice", "policy show --toml").out
+    Path("policy.toml").write_text(
+        text.replace("[settings]", f'[settings]\nshipped = "{digest_of(b"junk")}"')
+    )
+    assert people.run("alice", "policy edit policy.toml --yes", exit_code=3).code == "proposal.unsafe"
+    assert people.link.proposals == []
+
+
+def test_without_the_old_list_every_line_is_shown_as_new(people: CliOrg) -> None:
+    adopt(people, old := list_of(history="kept", evil="bad"))
+    people.link.artifacts.clear()
+    sign = propose(people, list_of(history="kept"))
+    shown = people.run("bob", sign.removesuffix("--yes"), "no", exit_code=3).text
+    assert ("! The current list is unavailable" in shown, '(kept): "history"' in shown) == (True, True)
+    people.build(old, "old.txt")
+    shown = people.run("carol", f"{sign} --shipped old.txt").text
+    assert ('(bad is removed): "evil"' in shown, "history" in shown) == (True, False)
+
+
+def test_a_flood_of_harmless_lines_does_not_hide_a_kept_line(people: CliOrg) -> None:
+    flood = {f"{letter}{number}": "bad" for number in range(500) for letter in "az"}
+    shown = people.run("bob", propose(people, list_of(malware="kept", **flood)))
+    assert ('! Allow without approval (kept): "malware"' in shown.text, shown.out.count("\n") < 24) == (
+        True,
+        True,
+    )
+
+
+def test_a_flood_of_kept_lines_is_counted_by_target_and_saved_in_full(people: CliOrg) -> None:
+    Path("policy.toml").write_text(people.run("alice", "policy show --toml").out + TARGET)
+    flood = {(f"npm:toy{number}", "1.0", HASH): Label.KEPT for number in range(1000)}
+    shown = people.run(
+        "bob", propose(people, write_shipped(flood) + list_of(malware="kept", evil="bad"), "policy.toml")
+    )
+    assert "! Allow without approval (kept): 1 item at npm:widget" in shown.text
+    assert "! Allow without approval (kept): 1,000 items at other locations" in shown.text
+    file = people.laptops.home("bob").directory / "shipped-changes.txt"
+    lines = file.read_text().splitlines()
+    assert (f"less {file}" in shown.text, len(lines), '"evil"' in lines[-1]) == (True, 1002, True)
+
+
+@pytest.mark.parametrize("size", [1, MAX_SHIPPED_BYTES + 1])
+def test_an_invalid_or_huge_file_is_not_proposed(people: CliOrg, size: int) -> None:
+    people.build(b"x" * size, "shipped.txt")
+    refused = people.run("alice", "policy edit --shipped shipped.txt --yes", exit_code=2)
+    assert ("line 1" if size == 1 else "more than 16,777,216 bytes") in refused.text
+    assert (people.link.proposals, people.link.artifacts) == ([], {})
+
+
+@pytest.mark.parametrize("is_active", [False, True])
+def test_repeating_the_command_uploads_the_list_again_and_signs_nothing(
+    people: CliOrg, is_active: bool
+) -> None:
+    people.build(data := list_of(old="kept"), "shipped.txt")
+    (adopt if is_active else propose)(people, data)
+    before, people.link.artifacts = [*people.link.proposals], {}
+    assert "was uploaded" in people.run("bob", "policy edit --shipped shipped.txt").text
+    assert ([*people.link.artifacts.values()], people.link.proposals) == ([data], before)
+
+
+def test_a_routine_change_keeps_the_list_and_does_not_need_it(people: CliOrg) -> None:
+    Path("policy.toml").write_text(people.run("alice", "policy show --toml").out + TARGET)
+    adopt(people, data := list_of(old="kept"))
+    people.link.artifacts.clear()
+    assert digest_of(data) in people.run("alice", "policy show").text
+    for change in "--renew", "policy.toml", "--new-log":
+        assert "shipped" not in people.run("alice", f"policy edit {change} --yes").text
+        assert require_settings(people.link.proposals[-1].policy).shipped == digest_of(data)
+
+
+def test_urgent_requests_that_the_change_would_end_are_named_first(people: CliOrg) -> None:
+    people.org.release("1.0")
+    for action, version in ("hold", "1.0"), ("break-glass", "1.1"), ("release", "2.0"):
+        people.org.force_request("rita", action, version)
+    first, _, rest = people.run("bob", propose(people, list_of(old="kept"))).text.partition(
+        "Sign this change"
+    )
+    assert first.startswith("! This change would end the open hold request for widget@1.0.")
+    assert ("break-glass request for widget@1.1" in first, "2.0" in first, "widget@2.0" in rest) == (
+        True,
+        False,
+        True,
+    )
+
+
+@pytest.mark.slow
+def test_an_air_gapped_administrator_signs_with_a_copy_of_the_list(team: ProcessOrg) -> None:
+    team.create_organization()
+    stick = team.computer("stick")
+    (stick / "shipped.txt").write_bytes(list_of(old="kept"))
+    name = team.run("alice", f"policy edit --shipped {stick}/shipped.txt --yes --json").json["proposal"]
+    team.run("alice", f"fetch --log {stick}/log")
+    sign = f"policy sign {name} --from {stick}/log --out {stick}/out --yes"
+    assert team.run("carol", sign, exit_code=3).code == "proposal.unsafe"
+    assert '(kept): "old"' in team.run("carol", f"{sign} --shipped {stick}/shipped.txt").text
+    team.run("alice", f"submit {stick}/out")
+
+    (stick / "shipped.txt").write_bytes(list_of(old="bad"))
+    name = team.run("alice", f"policy edit --shipped {stick}/shipped.txt --yes --json").json["proposal"]
+    shown = team.run("bob", f"policy sign {name} --yes").text
+    assert ('(kept becomes bad): "old"' in shown, "now active" in shown) == (True, True)
