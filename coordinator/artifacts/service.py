@@ -20,7 +20,7 @@ import logging
 import shutil
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -117,13 +117,7 @@ class ArtifactService:
         require(offset + len(chunk.data) <= chunk.size <= MAX_FILE_BYTES, "storage.file_size")
         partial = self._partials / uploader / f"{request.digest.removeprefix('sha256:')}.{digest.hex()}"
         self._last_chunk_at[request.digest] = self._writer.clock.now()
-        return self._append(
-            partial,
-            digest,
-            offset,
-            chunk,
-            lambda rest: self._check_quotas(ceremony, digest, partial, chunk.size, rest),
-        )
+        return self._append(partial, digest, offset, chunk, ceremony)
 
     def write_shipped(
         self, caller: Caller, state: LogState, digest: bytes, offset: int, chunk: ArtifactChunk
@@ -134,17 +128,12 @@ class ArtifactService:
         require(offset + len(chunk.data) <= chunk.size <= MAX_SHIPPED_BYTES, "limit.size")
         partial = self._partials / caller.name / f"shipped.{digest.hex()}"
         self._swept = None  # Delete the lists of evicted proposals first, so that they cannot pile up.
-        return self._append(partial, digest, offset, chunk, lambda _: None)
+        return self._append(partial, digest, offset, chunk, None)
 
     def _append(
-        self,
-        partial: Path,
-        digest: bytes,
-        offset: int,
-        chunk: ArtifactChunk,
-        check_quotas: Callable[[int], None],
+        self, partial: Path, digest: bytes, offset: int, chunk: ArtifactChunk, ceremony: CeremonyState | None
     ) -> int:
-        """Append an authorized chunk. ``check_quotas`` receives the number of missing bytes."""
+        """Append an authorized chunk. The quotas apply only to the files of a request's ``ceremony``."""
         with self._uploader_locks[partial.parent.name], _reporting_failures():
             self.sweep()
             if digest in self._sizes and self._is_intact(digest):
@@ -155,8 +144,9 @@ class ArtifactService:
                 return 0
             for directory in (self._settings.directory, self._partials, partial.parent):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            check_quotas(rest := chunk.size - received)
-            free = shutil.disk_usage(partial.parent).free
+            rest, free = chunk.size - received, shutil.disk_usage(partial.parent).free
+            if ceremony is not None:
+                self._check_quotas(ceremony, digest, partial, chunk.size, rest)
             require(free - rest >= self._settings.min_free_mib * MIB, "storage.full")
             with partial.open("ab") as file:
                 received += file.write(chunk.data if offset == received else b"")

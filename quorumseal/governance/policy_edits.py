@@ -56,6 +56,8 @@ class PolicyEditOptions(Frozen):
     renew_root: bool = False
     holders: KeyShareHolders | None = None
     """The new key share holders of the threshold release key, or None to keep the current holders."""
+    shipped_copies: Mapping[str, str] = field(default_factory=dict)
+    """The paths of the user's own copies of the old or new ``shipped.txt``, by their digests."""
 
 
 def draft_change(

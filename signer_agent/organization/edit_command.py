@@ -21,17 +21,13 @@ from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.proposal_checks import check_change
 from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.record.severity import Severity
 from quorumseal.rules.proposals import Proposal
 from quorumseal.system.files import read_bytes, remove_file, replace_file
-from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
-from signer_agent.organization.screens import open_screen
-from signer_agent.organization.shipped_changes import digest_of_list, shipped_of, upload_shipped
+from signer_agent.organization.shipped_changes import digest_of_list, upload_again
 from signer_agent.replica.errors import explain
-from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -141,25 +137,24 @@ def run(options: Options) -> int:
     if is_new_log and (options.shipped or not has_no_edits):
         reason = "A new log cannot be combined with other changes to the policy"
         raise UserFacingError("usage.arguments", reason, "Propose the other changes separately.")
+    copies = {digest_of_list(options.shipped): options.shipped} if options.shipped else {}
     with open_agent(options) as agent:
         state = agent.sync_if_possible()
-        shipped = digest_of_list(options.shipped) if options.shipped else None
-        if options.shipped and has_no_edits and _upload_again(agent, options.shipped, as_json=options.json):
+        if has_no_edits and copies and upload_again(agent, copies, as_json=options.json):
             return ExitCode.DONE
         proposals.check_may_propose(agent)
         if is_new_log:
             _propose_new_log(agent, options)
             return ExitCode.DONE
         config = policy_config_of(state.root, state.policy)
-        edited = _edit(agent, config) if has_no_edits and not shipped else None
+        edited = _edit(agent, config) if has_no_edits and not copies else None
         file = edited or options.file
         try:
             config = config if file is None else read_policy_file(file, config)
-            if shipped:
-                config = replace(config, settings=replace(config.settings, shipped=shipped))
-            _propose(
-                agent, config, edit_options, yes=options.yes, as_json=options.json, shipped=options.shipped
-            )
+            if copies:
+                config = replace(config, settings=replace(config.settings, shipped=next(iter(copies))))
+                edit_options = replace(edit_options, shipped_copies=copies)
+            _propose(agent, config, edit_options, yes=options.yes, as_json=options.json)
         except QuorumsealError as unexplained:
             error = explain(unexplained, agent.home.option)
             if edited and error.code != "policy.unchanged":
@@ -170,20 +165,6 @@ def run(options: Options) -> int:
         if edited:
             remove_file(edited)
     return ExitCode.DONE
-
-
-def _upload_again(agent: Agent, path: str, *, as_json: bool) -> bool:
-    """Upload a list that the active policy or a proposal already names. Return False if none names it."""
-    digest, proposed = digest_of_list(path), open_proposals(agent.transport.get_pending(), agent)
-    if digest not in map(shipped_of, [agent.state.policy, *(proposal.policy for proposal in proposed)]):
-        return False
-    upload_shipped(agent, digest, path)
-    screen = open_screen(as_json=as_json)
-    screen.say(Severity.FACT, "The list was uploaded. The active policy or a proposal already names it.")
-    screen.command("To see the policy and the proposals:", agent.home.command("policy show"))
-    if as_json:
-        print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
-    return True
 
 
 def read_policy_file(path: str, current: PolicyConfig | None = None) -> PolicyConfig:
@@ -215,13 +196,7 @@ def propose_for_add_on(
 
 
 def _propose(
-    agent: Agent,
-    config: PolicyConfig,
-    options: PolicyEditOptions,
-    *,
-    yes: bool,
-    as_json: bool,
-    shipped: str | None = None,
+    agent: Agent, config: PolicyConfig, options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> None:
     context = proposals.read_policy_context(agent)
     state, proposal = context.state, draft_checked(agent, config, options, context)
@@ -235,13 +210,7 @@ def _propose(
         raise UserFacingError("policy.unchanged", reason, "To see the current policy, run:", command=command)
     proposals.check_may_propose(agent, proposal)
     proposals.show_and_sign(
-        agent,
-        proposal,
-        context,
-        since=options.since,
-        yes=yes,
-        as_json=as_json,
-        shipped_files=[shipped] if shipped else [],
+        agent, proposal, context, since=options.since, yes=yes, as_json=as_json, copies=options.shipped_copies
     )
 
 

@@ -7,7 +7,7 @@ proposal that gets signed is the one that was displayed.
 
 from argparse import ArgumentParser, ArgumentTypeError
 from base64 import b32encode
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import MappingProxyType
@@ -49,7 +49,6 @@ from signer_agent.organization.enrollment import own_keys
 from signer_agent.organization.key_selection import find_key
 from signer_agent.organization.screens import TRANSFER_HINT, draw_marked, draw_review, open_screen
 from signer_agent.organization.shipped_changes import (
-    digest_of_list,
     draw_shipped_changes,
     shipped_of,
     upload_shipped,
@@ -157,12 +156,12 @@ def show_and_sign(
     since: datetime | None,
     yes: bool,
     as_json: bool,
-    shipped_files: Sequence[str] = (),
+    copies: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
     """Display a proposal, ask for confirmation, sign it, and send it to the coordinator.
 
     The caller must already have checked the proposal. ``since`` is the time of the theft, if it was given.
-    ``shipped_files`` are the user's own copies of the old or new ``shipped.txt``.
+    ``copies`` has the paths of the user's own copies of the old or new ``shipped.txt``, by their digests.
     """
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
@@ -183,7 +182,6 @@ def show_and_sign(
             screen.say(Severity.WARNING, f"This change would end {urgent}. Let it finish first, if you can.")
     screen.say(Severity.WAITING, question)
     draw_review(screen, review)
-    copies = {digest_of_list(path): path for path in shipped_files}
     draw_shipped_changes(agent, screen, proposal.policy, copies)
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
     classical = warn_of_classical_signatures(proposal, context, {*filter(None, map(find_key, sources))})

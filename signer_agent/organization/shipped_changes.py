@@ -22,12 +22,13 @@ from quorumseal.rules.policy_settings import require_settings
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
-from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.artifact_transfer import download_artifact, upload_artifact
 from signer_agent.agent import Agent
-from signer_agent.organization.screens import draw_marked
+from signer_agent.organization.screens import draw_marked, open_screen
 from signer_agent.replica.errors import explain
+from signer_agent.signing.pending_proposals import open_proposals
 
 _MAX_SHOWN_CHARS: Final = 2000
 """How much text the lines with one mark may have before they are summarized. Names can be very long."""
@@ -69,6 +70,21 @@ def upload_shipped(agent: Agent, digest: str, path: str) -> None:
         reason = f"A proposal or the policy names the list, but its upload failed. {explain(error).reason}"
         command = agent.home.command(f"policy edit --shipped {shell_quote(path)}")
         raise UserFacingError(error.code, reason, "To upload it, run:", command=command) from None
+
+
+def upload_again(agent: Agent, copies: Mapping[str, str], *, as_json: bool) -> bool:
+    """Upload a local list that the active policy or a proposal already names. Return False if none does."""
+    proposed = (proposal.policy for proposal in open_proposals(agent.transport.get_pending(), agent))
+    for digest in map(shipped_of, [agent.state.policy, *proposed]):
+        if digest in copies:
+            upload_shipped(agent, digest, copies[digest])
+            screen = open_screen(as_json=as_json)
+            screen.say(Severity.FACT, "The list was uploaded. The policy or a proposal already names it.")
+            screen.command("To see the policy and the proposals:", agent.home.command("policy show"))
+            if as_json:
+                print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
+            return True
+    return False
 
 
 def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: Mapping[str, str]) -> None:

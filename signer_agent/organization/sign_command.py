@@ -2,7 +2,6 @@
 """Implements ``quorumseal policy sign``, with which an administrator reviews and signs a proposal."""
 
 from argparse import ArgumentParser
-from collections.abc import Sequence
 
 from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option
@@ -28,6 +27,7 @@ from quorumseal.wire.transport import PendingPolicyChanges
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organization import proposals
 from signer_agent.organization.screens import open_screen
+from signer_agent.organization.shipped_changes import digest_of_list
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
 
@@ -50,43 +50,31 @@ class Options(AgentOptions, YesOption, proposals.KeyChangeOptions):
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help='a proposal name from "policy show"')
-    parser.add_argument(
-        "--shipped",
-        action="append",
-        default=[],
-        metavar="FILE",
-        help="your copy of the new or old shipped.txt, if it cannot be downloaded",
-    )
+    about = "your copy of the new or old shipped.txt, if it cannot be downloaded"
+    parser.add_argument("--shipped", action="append", default=[], metavar="FILE", help=about)
     proposals.add_key_change_options(parser)
     add_yes_option(parser)
     add_agent_options(parser)
 
 
 def run(options: Options) -> int:
+    copies = {digest_of_list(path): path for path in options.shipped}
     edit_options = PolicyEditOptions(
-        since=options.since, confirmed=frozenset(options.key), is_unattended=options.yes
+        since=options.since,
+        confirmed=frozenset(options.key),
+        is_unattended=options.yes,
+        shipped_copies=copies,
     )
     with open_agent(options) as agent:
         if not sign_pending_proposal(
-            agent,
-            options.proposal,
-            edit_options,
-            yes=options.yes,
-            as_json=options.json,
-            shipped=options.shipped,
+            agent, options.proposal, edit_options, yes=options.yes, as_json=options.json
         ):
             _report_nothing(agent, as_json=options.json)
     return ExitCode.DONE
 
 
 def sign_pending_proposal(
-    agent: Agent,
-    named: str | None,
-    options: PolicyEditOptions,
-    *,
-    yes: bool,
-    as_json: bool,
-    shipped: Sequence[str] = (),
+    agent: Agent, named: str | None, options: PolicyEditOptions, *, yes: bool, as_json: bool
 ) -> bool:
     """Sign the ``named`` proposal, or else a pending proposal, or else a draft of the pending key changes.
 
@@ -129,7 +117,13 @@ def sign_pending_proposal(
         proposals.report_proposal(agent, proposal, review, state, since=options.since, as_json=as_json)
     else:
         proposals.show_and_sign(
-            agent, proposal, context, since=options.since, yes=yes, as_json=as_json, shipped_files=shipped
+            agent,
+            proposal,
+            context,
+            since=options.since,
+            yes=yes,
+            as_json=as_json,
+            copies=options.shipped_copies,
         )
     return True
 

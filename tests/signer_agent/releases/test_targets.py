@@ -9,6 +9,8 @@ from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from signer_agent.review.inspection import build_inspection_input
+from signer_agent.review.local_artifacts import LocalArtifacts
 from tests.harness.agents import branch_of
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, MINUTE, sign, subject
@@ -213,3 +215,10 @@ def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: C
     people.run("pub", "agent run --once")
     assert people.org.ceremony_state_of(request).declarations(Receipt)
     assert not people.org.state.unconfirmed
+
+
+@pytest.mark.policy(**with_targets(replace(MONITORED, location="npm:widget https://npm.acme.example/evil")))
+def test_inspectors_do_not_mistake_the_url_of_a_registry_for_the_package_name(people: CliOrg) -> None:
+    request = people.org.submit_request()
+    inputs = build_inspection_input(people.laptops.synced("alice"), request, LocalArtifacts(), {}, ".")
+    assert inputs.locations == ("npm:widget",)
