@@ -18,7 +18,7 @@ from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, Shipped
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import require_settings
+from quorumseal.rules.policy_settings import PolicySettings, require_settings, settings_of
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
@@ -47,9 +47,9 @@ _OLD_UNAVAILABLE: Final = (
 )
 
 
-def shipped_of(policy: Policy) -> str | None:
-    """Return the digest of a policy's list, or None if it has no list."""
-    return require_settings(policy).shipped
+def shipped_of(policy: Policy) -> str:
+    """Return the digest of a policy's list, or "" if it has no list or its settings are unreadable."""
+    return (found.shipped or "") if isinstance(found := settings_of(policy), PolicySettings) else ""
 
 
 def digest_of_list(path: str) -> str:
@@ -124,9 +124,9 @@ def draw_shipped_changes(agent: Agent, screen: Screen, policy: Policy, copies: M
         screen.command("Read every changed line before you sign:", f"less {shell_quote(str(file))}")
 
 
-def _load(agent: Agent, digest: str | None, copies: Mapping[str, str]) -> ShippedList | None:
+def _load(agent: Agent, digest: str, copies: Mapping[str, str]) -> ShippedList | None:
     """Return the list with this digest, or None if no valid copy is available."""
-    if digest is None:
+    if not digest:
         return {}
     with suppress(QuorumsealError), TemporaryDirectory() as directory:
         path = copies.get(digest, f"{directory}/list")
