@@ -97,8 +97,8 @@ def run(options: Options) -> int:
     )
     is_alone = bool(options.locations or options.shipped) or not has_agent
     if (is_alone and options.home) or options.csv + options.json + options.accept > 1:
-        reason = "--home excludes LOCATION and --shipped, and --csv, --json, and --accept exclude each other"
-        raise UserFacingError("usage.arguments", reason, "Remove one of them.")
+        reason = "Use at most one of --csv, --json, and --accept, and no --home with LOCATION or --shipped"
+        raise UserFacingError("usage.arguments", reason, "Remove the extra option.")
     path, screen = (
         options.shipped or _DEFAULT_LIST,
         Screen(sys.stderr if options.csv or options.json else sys.stdout),
