@@ -72,6 +72,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         hooks={
             "platform signature verifier": "platform_signing.verification",
             "image signature verifier": "signatures",
+            "release key file verifier": "published_files",
             "policy receipt checker": "policy_updates",
         },
         sidecar_directories=("signatures",),

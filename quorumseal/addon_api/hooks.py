@@ -24,7 +24,9 @@ if TYPE_CHECKING:
 
     from quorumseal.consumer.trust_context import TrustContext
     from quorumseal.consumer.verification import VerificationResult, VerifyOptions
+    from quorumseal.kernel.ceremony import Ceremony
     from quorumseal.kernel.documents import Subject
+    from quorumseal.kernel.policy import Policy
     from quorumseal.kernel.signers import Key
     from quorumseal.kernel.statements import Request
     from quorumseal.kernel.verifier import VerifiedRelease
@@ -90,6 +92,18 @@ class ImageSignatureVerifier(Protocol):
         """Verify the content of ``images.json`` and return its images, or none if there is no release key."""
 
 
+class ReleaseKeyFileVerifier(Protocol):
+    """Lets the monitor verify the release key's files among a release's assets."""
+
+    FILE_NAMES: str
+    """A regular expression for the names of the signature files and the public key files."""
+
+    def open_release_key_file(
+        self, name: str, data: bytes, organisation: str, ceremony: Ceremony, newest: Policy, /
+    ) -> tuple[Subject, ...]:
+        """Verify a file and return the platform-signed files that it reports, or raise an error."""
+
+
 class TimestampVerifier(Protocol):
     """Implements ``quorumseal verify --require-timestamp``."""
 
@@ -146,6 +160,7 @@ class JobChecker(Protocol):
 PLATFORM_SIGNATURE_VERIFIER: Final = Hook[PlatformSignatureVerifier]("platform signature verifier")
 IMAGE_VERIFIER: Final = Hook[ImageVerifier]("image verifier")
 IMAGE_SIGNATURE_VERIFIER: Final = Hook[ImageSignatureVerifier]("image signature verifier")
+RELEASE_KEY_FILE_VERIFIER: Final = Hook[ReleaseKeyFileVerifier]("release key file verifier")
 TIMESTAMP_VERIFIER: Final = Hook[TimestampVerifier]("timestamp verifier")
 POLICY_RECEIPT_CHECKER: Final = Hook[PolicyReceiptChecker]("policy receipt checker")
 PASSKEY_INVITER: Final = Hook[PasskeyInviter]("passkey inviter")

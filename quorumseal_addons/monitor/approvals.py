@@ -23,6 +23,7 @@ class Release(Frozen):
     target: Target
     ceremony: CeremonyState
     validity: Validity
+    state: LogState
     artifacts: Mapping[str, frozenset[str]]
     """The file names, without directories, that the target's patterns select, by SHA-256."""
 
@@ -67,4 +68,6 @@ class ReleaseReader:
             ):
                 sha256 = artifact.digest.sha256.hex()
                 artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
-            yield Release(target=target, ceremony=ceremony, validity=validity, artifacts=artifacts)
+            yield Release(
+                target=target, ceremony=ceremony, validity=validity, state=state, artifacts=artifacts
+            )

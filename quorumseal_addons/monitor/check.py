@@ -12,9 +12,11 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.addon_api.host_interfaces import AgentHost
+from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX
 from quorumseal.errors import QuorumsealError
 from quorumseal.frozen import Frozen, Hidden, replace
 from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, ShippedList, read_shipped
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.policy_text.formatting import unconfirmed_texts
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.severity import Severity
@@ -26,6 +28,7 @@ from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.monitor.advice import advise
 from quorumseal_addons.monitor.approvals import ReleaseReader
+from quorumseal_addons.monitor.companions import is_companion, open_companion
 from quorumseal_addons.monitor.fetcher import MAX_LOCATION_SECONDS, Fetcher
 from quorumseal_addons.monitor.findings import (
     Finding,
@@ -37,7 +40,7 @@ from quorumseal_addons.monitor.findings import (
     subject_of,
 )
 from quorumseal_addons.monitor.items import KINDS, Item, Listing, Location
-from quorumseal_addons.monitor.ledger import Ledger, Sightings, merge
+from quorumseal_addons.monitor.ledger import Ledger, Sighting, Sightings, merge
 from quorumseal_addons.monitor.npm import find_difference
 from quorumseal_addons.monitor.readers import MAX_ITEMS, describe_error, read_location
 
@@ -45,6 +48,7 @@ MAX_LOG_AGE: Final = timedelta(days=2)
 MAX_COORDINATOR_SECONDS: Final = 15.0
 MAX_DOWNLOAD_BYTES: Final = 512 << 20
 _MAX_THREADS: Final = 64
+_DOWNLOAD: Final = {"Accept": "application/octet-stream"}
 _NOT_UNPACKED: Final = "its metadata was not checked"
 
 
@@ -148,6 +152,7 @@ class Monitor:
         known = self.ledger.load_sightings(location.text)
         sightings = merge(known, listing, is_first=not known, at=at)
         download_errors = self._download(judge, sightings)
+        download_errors += self._verify_companions(judge, sightings) if location.kind == "github" else ()
         may_ignore = bool(targets) and all(target.tags_start_requests for target in targets)
         rows = [
             row
@@ -209,9 +214,39 @@ class Monitor:
                 errors.append(f"a download failed: {describe_error(error)}")
         return errors
 
+    def _verify_companions(self, judge: Judge, sightings: Sightings) -> Iterator[str]:
+        """Note the release of each bundle, signature, and platform-signed file. Yield the errors."""
+        deadline, pending = time.monotonic() + MAX_LOCATION_SECONDS, defaultdict[str, list[Sighting]](list)
+        for row in judge.judge_all(sightings, tags_start_requests=False):
+            if row.status is Status.UNAPPROVED and row.seen.is_served:
+                pending[row.seen.item.version].append(row.seen)
+        for item in [
+            seen.item for seen in sightings.values() if seen.is_served and seen.item.version in pending
+        ]:
+            name, releases = item.name.rpartition("/")[2], judge.releases_named_by(item)
+            is_pending = sightings[item.key] in pending[item.version]
+            # A platform-signed file can be uploaded after its statement, which must then be read again.
+            if not (releases and is_companion(name) and (is_pending or name.endswith(COPIES_SUFFIX))):
+                continue
+            try:
+                data = self._fetcher.get(
+                    item.url, _DOWNLOAD, deadline=deadline, max_bytes=MAX_DOCUMENT_BYTES
+                ).body
+            except Exception as error:  # Without a hash, the item counts as unchecked instead of unapproved.
+                sightings[item.key] = replace(sightings[item.key], item=replace(item, sha256=""))
+                yield f"a download failed: {describe_error(error)}"
+                continue
+            for release in releases:
+                proved, note = open_companion(name, data, release), release.ceremony.request.digest
+                for seen in pending[item.version]:
+                    if (
+                        is_signed := proved.get((seen.item.name.rpartition("/")[2], seen.item.sha256))
+                    ) is not None:
+                        noted = replace(seen.item, note=note, is_platform_signed=is_signed)
+                        sightings[noted.key] = replace(seen, item=noted)
+
     def _open(self, judge: Judge, item: Item, deadline: float) -> Item:
-        headers = {"Accept": "application/octet-stream"}
-        data = self._fetcher.get(item.url, headers, deadline=deadline, max_bytes=MAX_DOWNLOAD_BYTES).body
+        data = self._fetcher.get(item.url, _DOWNLOAD, deadline=deadline, max_bytes=MAX_DOWNLOAD_BYTES).body
         sha256 = hashlib.sha256(data).hexdigest()
         if not item.metadata:
             return replace(item, sha256=sha256)

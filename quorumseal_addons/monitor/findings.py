@@ -137,7 +137,9 @@ class Judge:
             self._by_hash.get(item.sha256, []),
         )
         bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
-        bound += self._by_version.get(item.note, [])
+        bound += (
+            [own for own in self.releases if own.ceremony.request.digest == item.note] if item.note else []
+        )
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             return Row(location=self.location, seen=seen, status=status, release=release, reason=reason)
@@ -145,8 +147,10 @@ class Judge:
         # A dist-tag of a bad version is bad too. Otherwise, the advice could be to point the tag back to it.
         if Label.BAD in (label, self._shipped.get((self.location.text, item.version, item.fingerprint))):
             return row(Status.INVALID, reason="is listed as bad")
+        if item.is_platform_signed and item.sha256 in self._revoked_hashes:
+            return row(Status.INVALID, reason="was revoked or is on hold")
         if valid := next((release for release in bound if release.is_valid), None):
-            return row(Status.APPROVED, valid)
+            return row(Status.APPROVED, valid, "reported by the release key" * item.is_platform_signed)
         if bound:
             return row(Status.INVALID, bound[-1], _INVALID[bound[-1].validity])
         if label is Label.KEPT:
@@ -219,7 +223,9 @@ def find_problem(row: Row, same_name: Sequence[Row]) -> tuple[Severity, str] | N
         )
         suffix = "" if seen.is_served or item.fingerprint == REMOVED else " It is no longer served."
         return Severity.CRITICAL, f"{reason}.{suffix}"
-    if row.status is Status.INVALID and is_available:
+    # Nobody can install a revoked release's bundle or signatures, so they may stay as a record.
+    is_record = row.release and item.note and not item.is_platform_signed
+    if row.status is Status.INVALID and is_available and not is_record:
         return Severity.CRITICAL, f"{row.reason}, but is still served."
     if row.status not in (Status.APPROVED, Status.KEPT):
         return None

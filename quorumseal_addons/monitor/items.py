@@ -52,7 +52,9 @@ class Item(Frozen, kw_only=True):
     metadata: str = ""
     """What the npm registry tells installers about a version, as JSON."""
     note: str = ""
-    """For a bundle or a signature, the version of the release for which the item has been verified."""
+    """For a bundle, a signature, or a platform-signed file, the digest of the request it verified for."""
+    is_platform_signed: bool = False
+    """Whether only the release key reports that the item derives from an approved file."""
 
     @property
     def key(self) -> tuple[str, str]:

@@ -167,7 +167,8 @@ def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
     while pages:
         response = get(page := pages.pop(), "application/vnd.github+json")
         for release in (release for release in json.loads(response.body) if not release["draft"]):
-            for asset in release["assets"]:
+            # An unfinished upload has no content, and its fingerprint would change when it gets a digest.
+            for asset in (own for own in release["assets"] if own["state"] != "starter" or own.get("digest")):
                 sha256, tag = (asset.get("digest") or "").removeprefix("sha256:"), release["tag_name"]
                 # An asset's content cannot change. Replacing it creates an asset with a new ID.
                 fingerprint, download = sha256 or fingerprint_of(asset["id"]), str(asset["url"])

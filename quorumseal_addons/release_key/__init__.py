@@ -11,7 +11,8 @@ The key is kept on a computer called the signing host, which should be separate 
 coordinator, ``service`` runs ``delivery``, which requests signatures over the ``signing_protocol`` and
 publishes them. On the signing host, ``sign_command`` passes each request to ``signing_host``. The signing
 host and the coordinator do not trust each other: the host verifies the release, and the coordinator verifies
-the signatures. ``policy_updates`` keeps the host informed of the active policy.
+the signatures. ``policy_updates`` keeps the host informed of the active policy. ``published_files`` verifies
+the published files for the monitor.
 
 The subpackages add threshold keys and platform signatures. ``threshold`` splits the key among several agents,
 so that no single computer has the key. ``platform_signing`` runs tools such as jsign and rpmsign, which embed

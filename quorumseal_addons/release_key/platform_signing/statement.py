@@ -15,10 +15,9 @@ from quorumseal.kernel.documents import (
     read_payload_about,
     write_payload,
 )
-from quorumseal.kernel.policy import Action
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.verifier import VerifiedRelease
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.fields import FieldReader
@@ -42,13 +41,12 @@ def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKe
     return canonical_json(sign_payload(write_payload(statement, shipped), key).to_json())
 
 
-def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
-    """Verify a derivation statement for a verified release, and return its signing key and its files.
+def open_statement(data: bytes, request: Request, newest: Policy) -> tuple[PublicKey, tuple[Subject, ...]]:
+    """Verify a derivation statement for an approved request, and return its signing key and its files.
 
     The statement must be signed by a release key that the newest known policy lists for the product.
     """
-    request = release.commit.ceremony.request
-    keys = [key.key for key in release.newest_policy.release_keys if request.product in key.products]
+    keys = [key.key for key in newest.release_keys if request.product in key.products]
     envelope = Envelope.read(FieldReader(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
     check_canonical(envelope.to_json(), data)
     key = next((key for key in map(load_key, keys) if key and envelope.is_signed_by(key)), None)

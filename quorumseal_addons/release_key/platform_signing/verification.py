@@ -43,7 +43,8 @@ def verify_platform_signed_files(
     verified = verify_hashed_files((), "", context, replace(options, bundle=bundle), needs_files=False)
     request = verified.request
     with explaining(organisation=context.trust.organisation, document=statement, kind="a statement"):
-        key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
+        data = read_bytes(statement, MAX_DOCUMENT_BYTES)
+        key, shipped = open_statement(data, request, verified.release.newest_policy)
         files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
         matched = match_files(replace(request, artifacts=shipped), files, renamed=options.renamed)
         hashes = {subject.digest.sha256 for subject in (*request.artifacts, *matched)}

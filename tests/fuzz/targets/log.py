@@ -225,7 +225,7 @@ def read_copies(data: bytes) -> None:
     is_stolen, file = sum(data[:1]) % 2, data[1:]
     if is_stolen:
         file = canonical_json(sign_payload(file, secret("release-key")).to_json())
-    _, shipped = open_statement(file, _release())
+    _, shipped = open_statement(file, _release().commit.ceremony.request, _release().newest_policy)
     check_honest(
         ARTIFACT in {artifact.name for artifact in shipped} and (is_stolen or shipped == _SHIPPED), shipped
     )
