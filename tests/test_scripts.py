@@ -23,6 +23,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "failover": ("--help", "", "PgBouncer"),  # A full run needs Patroni, and takes minutes.
     "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no critical finding"),
     "jobs": ("--help", "", "registry."),  # A full run needs the registry.
+    "monitor": ("--packages 2", "npm verdaccio", "plain GET requests"),
     "older": ("--help", "", "exit"),  # A full run needs the history.
     "reading": ("--help", "", "answers.txt"),  # A full run needs the registries.
     "shares": ("", "", "2 of 3 holders sign"),
