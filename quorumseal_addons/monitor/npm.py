@@ -10,6 +10,7 @@ import hashlib
 import io
 import json
 import posixpath
+import re
 import tarfile
 from base64 import b64encode
 from collections.abc import Iterator
@@ -21,6 +22,12 @@ from quorumseal_addons.monitor.items import Item, fingerprint_of
 REMOVED: Final = fingerprint_of("removed")
 """The fingerprint of a version that was published and removed, of which only the name is known."""
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
+_PROGRAM_DIRECTORY: Final = re.compile(r"^(\./)?node_modules/\.bin/(?=\w)")
+_GITHUB_REPOSITORY: Final = re.compile(
+    r"^(?:github:|(?:git\+)?(?:https://|ssh://git@)github\.com/|git@github\.com:)?"
+    r"(\w[\w-]*/[\w.-]+?)(?<!\.tgz)(?<!\.tar)(?<!\.gz)(?:\.git)?(?=#|\Z)"
+)
+"""The spellings of a dependency on a GitHub repository, which ``npm publish`` rewrites."""
 
 
 def read_packument(data: bytes) -> Iterator[Item]:
@@ -66,10 +73,15 @@ def _what_installers_use(manifest: Any) -> dict[str, Any]:
     programs = {manifest["name"]: table("bin")} if isinstance(table("bin"), str) else table("bin")
     scripts = {name: table("scripts")[name] for name in _INSTALL_SCRIPTS if name in table("scripts")}
     bundled = table("bundleDependencies") or table("bundledDependencies")
+    # npm adds a bundled package to the dependencies if it is missing there.
+    dependencies = dict.fromkeys(() if bundled is True else bundled, "*")
+    dependencies |= {**table("dependencies"), **table("optionalDependencies")}
     return {
         "name": manifest["name"],
         "version": manifest["version"].removeprefix("v").partition("+")[0],
-        "dependencies": {**table("dependencies"), **table("optionalDependencies")},
+        "dependencies": {
+            name: _GITHUB_REPOSITORY.sub(r"github:\1", own) for name, own in dependencies.items()
+        },
         "peer dependencies": table("peerDependencies"),
         "optional peers": sorted(
             name for name, meta in table("peerDependenciesMeta").items() if meta.get("optional")
@@ -77,7 +89,11 @@ def _what_installers_use(manifest: Any) -> dict[str, Any]:
         "bundled dependencies": sorted(table("dependencies") if bundled is True else bundled),
         "bin": {posixpath.basename(name): posixpath.normpath(path) for name, path in programs.items()},
         # npm adds this script to a package with a binding.gyp file. It does nothing without that file.
-        "install scripts": {name: script for name, script in scripts.items() if script != "node-gyp rebuild"},
+        "install scripts": {
+            name: _PROGRAM_DIRECTORY.sub("", script)
+            for name, script in scripts.items()
+            if script != "node-gyp rebuild"
+        },
     }
 
 
