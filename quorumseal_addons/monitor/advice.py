@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal_addons.monitor.findings import Finding, Judge, Row, Status, tag_fits, version_numbers
+from quorumseal_addons.monitor.findings import Finding, Judge, Row, Status
 
 
 def draw_finding(finding: Finding, screen: Screen) -> None:
@@ -30,13 +30,9 @@ def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple
 def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[list[str]]]:
     location, item = row.location, row.seen.item
     name = location.name
-    acceptable = [
-        other for other in same_name if other.status in (Status.APPROVED, Status.KEPT) and other is not row
-    ]
-    previous = acceptable[-1].seen.item if acceptable else None
-    valid = (release for release in judge.releases if release.is_valid and release.artifacts)
-    fitting = [release for release in valid if location.kind == "npm" or tag_fits(item.tag, release.version)]
-    release = max(fitting, key=lambda release: version_numbers(release.version), default=None)
+    previous = next((other.seen.item for other in reversed(same_name) if other is not row), None)
+    fitting = judge.releases if location.kind == "npm" else judge.releases_named_by(item)
+    release = next((release for release in reversed(fitting) if release.is_valid and release.artifacts), None)
     registry = ["--registry", location.url] if location.url else []
     match location.kind:
         case "npm" if item.tag:

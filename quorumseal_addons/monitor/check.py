@@ -31,6 +31,7 @@ from quorumseal_addons.monitor.approvals import ReleaseReader
 from quorumseal_addons.monitor.companions import is_companion, open_companion
 from quorumseal_addons.monitor.fetcher import MAX_LOCATION_SECONDS, Fetcher
 from quorumseal_addons.monitor.findings import (
+    NOT_APPROVED,
     Finding,
     Judge,
     Row,
@@ -39,9 +40,9 @@ from quorumseal_addons.monitor.findings import (
     find_problem,
     subject_of,
 )
-from quorumseal_addons.monitor.items import KINDS, Item, Listing, Location
+from quorumseal_addons.monitor.items import KINDS, CannotTellError, Item, Listing, Location
 from quorumseal_addons.monitor.ledger import Ledger, Sighting, Sightings, merge
-from quorumseal_addons.monitor.npm import find_difference
+from quorumseal_addons.monitor.npm import find_difference, is_other_tarball
 from quorumseal_addons.monitor.readers import MAX_ITEMS, describe_error, read_location
 
 MAX_LOG_AGE: Final = timedelta(days=2)
@@ -171,11 +172,12 @@ class Monitor:
                 Finding(severity=Severity.CRITICAL, text=f"{location} has had more than {MAX_ITEMS:,} items.")
             )
         by_name = defaultdict[str, list[Row]](list)
-        for row in rows:
+        for row in (row for row in rows if row.status in (Status.APPROVED, Status.KEPT)):
             by_name[row.seen.item.name].append(row)
-        # The newest findings come first, so that old ones cannot push them off a screen or a notification.
-        for row in reversed(rows):
-            if problem := find_problem(row, same_name := by_name[row.seen.item.name]):
+        served = {row.seen.item.name for row in rows if row.seen.is_served}
+        # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
+        for row in sorted(rows[::-1], key=lambda row: row.reason == NOT_APPROVED):
+            if problem := find_problem(row, same_name := by_name[row.seen.item.name], served):
                 severity, predicate = problem
                 advice, commands = (
                     advise(row, judge, same_name) if severity is Severity.CRITICAL else ("", ())
@@ -250,6 +252,9 @@ class Monitor:
         sha256 = hashlib.sha256(data).hexdigest()
         if not item.metadata:
             return replace(item, sha256=sha256)
+        # A login page or a damaged download must not be recorded as the version's content for good.
+        if not judge.has_approved(sha256) and is_other_tarball(item, data):
+            raise CannotTellError("the tarball does not match the registry's own digest")
         problem = find_difference(item, data) if judge.has_approved(sha256) else _NOT_UNPACKED
         return replace(item, sha256=sha256, problem=problem)
 

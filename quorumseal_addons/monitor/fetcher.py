@@ -101,7 +101,9 @@ class Fetcher:
             sent = {"User-Agent": "quorumseal-monitor", **headers}
             if not redirects and address.authority in self._authorizations:
                 sent["Authorization"] = self._authorizations[address.authority]
-            client = HttpClient(seconds=max(deadline - time.monotonic(), 0.01), check_address=check)
+            if (seconds := deadline - time.monotonic()) <= 0:  # A fast server could send pages forever.
+                raise CannotTellError("there was not enough time to read everything")
+            client = HttpClient(seconds=seconds, check_address=check)
             response = client.call("GET", address, sent, max_bytes=max_bytes)
             self.note_retry_time(address.authority, response)
             if response.status in (

@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from enum import StrEnum
+from itertools import accumulate
 from typing import Final
 
 from quorumseal.frozen import Frozen, Hidden
@@ -27,6 +28,8 @@ from quorumseal_addons.monitor.ledger import Sighting, Sightings
 from quorumseal_addons.monitor.npm import REMOVED
 
 MAX_DELIVERY_DELAY: Final = timedelta(hours=1)
+NOT_APPROVED: Final = "was not approved"
+_MAX_TAG_CHARS: Final = 300
 _CLOCK_TOLERANCE: Final = timedelta(seconds=1)
 _INVALID: Final = {
     Validity.REVOKED: "was revoked",
@@ -50,7 +53,7 @@ class Status(StrEnum):
     IGNORED = "ignored"
 
 
-class Row(Frozen):
+class Row(Frozen, kw_only=False):
     """An item and the conclusion about it, which is one row of the auditor's table."""
 
     location: Location
@@ -58,11 +61,8 @@ class Row(Frozen):
     status: Status
     release: Release | None = None
     reason: str = ""
-
-    @property
-    def is_late(self) -> bool:
-        """Whether the item was served before it was approved, with a tolerance for clock skew."""
-        return self.release is not None and self.seen.since + _CLOCK_TOLERANCE < self.release.approved_at
+    is_late: bool = False
+    """Whether the item was served before its first approval, allowing for clock differences."""
 
 
 class Finding(Frozen, kw_only=True):
@@ -96,16 +96,20 @@ class Judge:
         revocations: Sequence[Revocation],
         shipped: ShippedList,
     ) -> None:
-        self.location, self.releases, self._shipped = location, releases, shipped
+        self.location, self._shipped = location, shipped
+        self.releases = sorted(releases, key=lambda release: version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
         self._listed_names = {name for listed, name, _ in shipped if listed == location.text}
-        self._by_hash, self._by_version = (
-            defaultdict[str, list[Release]](list),
-            defaultdict[str, list[Release]](list),
+        self._by_hash, self._by_version, self._by_prefix = (
+            defaultdict[str, list[Release]](list) for _ in range(3)
         )
-        for release in releases:
+        for release in self.releases:
             self._by_version[release.version].append(release)
+            version = release.version.removeprefix("v")
+            for own in {version, version.replace("+", "_")}:
+                for prefix in (f"{own}-", *accumulate(own.split("."), "{}.{}".format)):
+                    self._by_prefix[prefix].append(release)
             for sha256 in release.artifacts:
                 self._by_hash[sha256].append(release)
 
@@ -114,12 +118,17 @@ class Judge:
         return sha256 in self._by_hash
 
     def releases_named_by(self, item: Item) -> list[Release]:
-        """Return the releases whose version fits an item's version or tag, whatever its bytes are."""
+        """Return the releases whose version fits an item's version or tag, with the highest version last.
+
+        An index is used, so that a flood of tags does not cost one comparison for each tag and release.
+        """
         if self.location.kind == "npm":
             return self._by_version.get(item.version, [])
-        return [
-            release for release in self.releases if item.version and tag_fits(item.version, release.version)
-        ]
+        if not re.search(r"\d", item.version):
+            return self.releases if item.version else []
+        tag = item.version.removeprefix("v")[:_MAX_TAG_CHARS]
+        prefixes = (tag, *(tag[: dash.end()] for dash in re.finditer("-", tag)))
+        return next((self._by_prefix[prefix] for prefix in prefixes if prefix in self._by_prefix), [])
 
     def _is_bound(self, item: Item, release: Release) -> bool:
         has_name = item.name.rpartition("/")[2] in release.artifacts[item.sha256]
@@ -142,7 +151,8 @@ class Judge:
         )
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
-            return Row(location=self.location, seen=seen, status=status, release=release, reason=reason)
+            is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
+            return Row(self.location, seen, status, release, reason, is_late)
 
         # A dist-tag of a bad version is bad too. Otherwise, the advice could be to point the tag back to it.
         if Label.BAD in (label, self._shipped.get((self.location.text, item.version, item.fingerprint))):
@@ -165,7 +175,7 @@ class Judge:
             problem = item.problem or f"its name does not fit {same_bytes[0].ceremony.release}"
             reason = f"has approved bytes, but {problem}"
         elif is_new_name:
-            reason = f"is unreadable: {item.problem}" if item.problem else "was not approved"
+            reason = f"is unreadable: {item.problem}" if item.problem and not item.sha256 else NOT_APPROVED
         else:
             reason = "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
         return row(Status.UNAPPROVED, reason=reason)
@@ -194,7 +204,7 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     A notification omits a name that could contain a sentence or a link, to prevent phishing.
     """
     item = row.seen.item
-    name = item.tag or item.name
+    name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
     if for_message and not re.fullmatch(
         r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?", name
     ):
@@ -211,8 +221,11 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
 
 
-def find_problem(row: Row, same_name: Sequence[Row]) -> tuple[Severity, str] | None:
-    """Return the severity and the end of a sentence about an item, given all rows with its name."""
+def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
+    """Return the severity and the end of a sentence about an item.
+
+    ``same_name`` has the approved and kept rows with the item's name, and ``served`` has all served names.
+    """
     seen, item = row.seen, row.seen.item
     is_available = seen.is_served and not item.is_withdrawn
     if row.status is Status.UNAPPROVED:
@@ -231,7 +244,7 @@ def find_problem(row: Row, same_name: Sequence[Row]) -> tuple[Severity, str] | N
         return None
     if item.tag and seen.is_served and any(_is_newer(other, row) for other in same_name):
         return Severity.CRITICAL, "was moved back to an earlier release."
-    is_replaced = any(other.seen.is_served for other in same_name if other is not row)
+    is_replaced = not seen.is_served and item.name in served
     if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
         return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
     return None
@@ -243,8 +256,6 @@ def _is_newer(other: Row, row: Row) -> bool:
     A newer release was approved later and does not have a lower version number. Requiring both keeps a
     backport or a ratification from looking like a rollback.
     """
-    if other.status not in (Status.APPROVED, Status.KEPT):
-        return False
     if other.release is None or row.release is None:
         return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
     is_later = (

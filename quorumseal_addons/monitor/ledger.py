@@ -38,10 +38,12 @@ Sightings: TypeAlias = dict[tuple[str, str], Sighting]
 
 
 def merge(known: Sightings, listing: Listing, *, is_first: bool, at: datetime) -> Sightings:
-    """Add a listing to the earlier sightings. Only a complete listing shows that an item is gone."""
-    merged = (
-        dict(known) if listing.error else {key: replace(old, is_served=False) for key, old in known.items()}
-    )
+    """Add a listing to the earlier sightings. An incomplete one says nothing about names that it lacks."""
+    listed = {item.name for item in listing.items}
+    merged = {
+        key: old if listing.error and old.item.name not in listed else replace(old, is_served=False)
+        for key, old in known.items()
+    }
     names = {name for name, fingerprint in known if fingerprint != REMOVED}
     # If an item is listed twice, it counts as withdrawn only if both entries say so.
     for item in sorted(listing.items, key=lambda item: not item.is_withdrawn):

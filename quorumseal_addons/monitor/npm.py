@@ -97,6 +97,16 @@ def _what_installers_use(manifest: Any) -> dict[str, Any]:
     }
 
 
+def _integrity_of(tarball: bytes) -> str:
+    return f"sha512-{b64encode(hashlib.sha512(tarball).digest()).decode()}"
+
+
+def is_other_tarball(item: Item, data: bytes) -> bool:
+    """Return whether the metadata has a SHA-512 digest that this download lacks, so npm would reject it."""
+    digests = str(json.loads(item.metadata)["digest"])
+    return digests.startswith("sha512-") and _integrity_of(data) not in digests
+
+
 def find_difference(item: Item, tarball: bytes) -> str:
     """Describe how the metadata differs from a tarball, if it does. Only approved bytes may be passed."""
     try:
@@ -110,7 +120,7 @@ def find_difference(item: Item, tarball: bytes) -> str:
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"
     # npm accepts any one of several digests, so a second digest would allow a second tarball.
-    expected["digest"] = f"sha512-{b64encode(hashlib.sha512(tarball).digest()).decode()}"
+    expected["digest"] = _integrity_of(tarball)
     served = json.loads(item.metadata)
     fields = ", ".join(name for name in expected if expected[name] != served[name])
     return fields and f"the registry's metadata differs from the tarball in: {fields}"

@@ -26,6 +26,9 @@ from quorumseal_addons.monitor.npm import read_packument
 
 MAX_ITEMS: Final = 100_000
 _MAX_NAME_CHARS: Final = 300
+_CONTROL: Final = re.compile(r"[\0-\x1f\x7f-\x9f\ud800-\udfff]")
+"""Matches control characters, and lone surrogates, which can be neither printed nor stored."""
+_DIGEST: Final = re.compile("[0-9a-f]{40,64}")
 _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
 _GIT_REF: Final = re.compile(
     r"^(?:0000)?[0-9a-f]{4}([0-9a-f]{40,64}) refs/(tags|heads)/([^\0\n]+)", re.MULTILINE
@@ -42,14 +45,12 @@ def read_location(location: Location, fetcher: Fetcher) -> Listing:
     items, error = list[Item](), ""
     try:
         for item in _read_items(location, fetcher):
-            if re.search(r"[\0-\x1f\x7f]", item.name) or not re.fullmatch(
-                "[0-9a-f]{40,64}", item.fingerprint
-            ):
+            if _CONTROL.search(item.name + item.version) or not _DIGEST.fullmatch(item.fingerprint):
                 error = "it lists an item with control characters in its name, or without a SHA-256 digest"
                 continue
             items.append(_with_plain_name(item))
-            if len(items) > MAX_ITEMS:
-                break
+            if len(items) > MAX_ITEMS:  # This is an error, so that the unread items do not count as removed.
+                raise CannotTellError("it lists too many items")
     except Exception as raised:  # A hostile response can make a parser raise almost any exception.
         error = describe_error(raised)
     return Listing(items=tuple(items), error=error or ("" if items else "it lists nothing"))
@@ -65,6 +66,7 @@ def describe_error(error: Exception) -> str:
 
 def _with_plain_name(item: Item) -> Item:
     """Escape and shorten a name so that ``shipped.txt`` can list it. Two names never get the same result."""
+    item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
     return replace(item, name=f"{ascii(item.name)[:100]} {fingerprint_of(item.name)}")
@@ -201,8 +203,6 @@ class _MonitoredRepository(Repository):
             response = self._check_status(self._call("GET", pages.pop(), max_bytes=16 << 20), 200)
             tags += json.loads(response.body)["tags"] or ()
             pages += _next_links(response)
-        if pages:
-            raise CannotTellError(f"it has more than {MAX_ITEMS:,} tags")
         return tags
 
     def read_tag(self, tag: str) -> Item | Exception:
@@ -212,7 +212,7 @@ class _MonitoredRepository(Repository):
             sha256 = (
                 self._check_status(response, 200).headers["docker-content-digest"].removeprefix("sha256:")
             )
-        except (UserFacingError, CannotTellError, KeyError) as error:
+        except Exception as error:
             return error
         return Item(name=tag, fingerprint=sha256, sha256=sha256, version=tag, tag=tag)
 
@@ -228,9 +228,12 @@ class _MonitoredRepository(Repository):
 def _read_image_tags(location: Location, fetcher: Fetcher) -> Iterator[Item]:
     repository = _MonitoredRepository(location, fetcher)
     # Short tags such as "latest" and "1.4" go first, because a flood of tags could use up the time.
-    tags = sorted((tag for tag in repository.list_tags() if not _SIGNATURE_TAG.fullmatch(tag)), key=len)
+    listed = repository.list_tags()
+    tags = sorted((tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)), key=len)
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(repository.read_tag, tags))
     yield from (result for result in results if isinstance(result, Item))
     if error := next((result for result in results if isinstance(result, Exception)), None):
         raise error
+    if len(listed) > MAX_ITEMS:
+        raise CannotTellError("it lists too many tags")
