@@ -41,7 +41,7 @@ from quorumseal_addons.monitor.findings import (
     subject_of,
 )
 from quorumseal_addons.monitor.items import KINDS, CannotTellError, Item, Listing, Location
-from quorumseal_addons.monitor.ledger import Ledger, Sighting, Sightings, merge
+from quorumseal_addons.monitor.ledger import Ledger, Sightings, merge
 from quorumseal_addons.monitor.npm import find_difference, is_other_tarball
 from quorumseal_addons.monitor.readers import MAX_ITEMS, describe_error, read_location
 
@@ -176,7 +176,7 @@ class Monitor:
             by_name[row.seen.item.name].append(row)
         served = {row.seen.item.name for row in rows if row.seen.is_served}
         # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
-        for row in sorted(rows[::-1], key=lambda row: row.reason == NOT_APPROVED):
+        for row in sorted(rows, key=lambda row: row.reason != NOT_APPROVED)[::-1]:
             if problem := find_problem(row, same_name := by_name[row.seen.item.name], served):
                 severity, predicate = problem
                 advice, commands = (
@@ -218,15 +218,15 @@ class Monitor:
 
     def _verify_companions(self, judge: Judge, sightings: Sightings) -> Iterator[str]:
         """Note the release of each bundle, signature, and platform-signed file. Yield the errors."""
-        deadline, pending = time.monotonic() + MAX_LOCATION_SECONDS, defaultdict[str, list[Sighting]](list)
+        deadline, pending = time.monotonic() + MAX_LOCATION_SECONDS, defaultdict[str, Sightings](dict)
         for row in judge.judge_all(sightings, tags_start_requests=False):
             if row.status is Status.UNAPPROVED and row.seen.is_served:
-                pending[row.seen.item.version].append(row.seen)
+                pending[row.seen.item.version][row.seen.item.key] = row.seen
         for item in [
             seen.item for seen in sightings.values() if seen.is_served and seen.item.version in pending
         ]:
             name, releases = item.name.rpartition("/")[2], judge.releases_named_by(item)
-            is_pending = sightings[item.key] in pending[item.version]
+            is_pending = item.key in pending[item.version]
             # A platform-signed file can be uploaded after its statement, which must then be read again.
             if not (releases and is_companion(name) and (is_pending or name.endswith(COPIES_SUFFIX))):
                 continue
@@ -240,7 +240,7 @@ class Monitor:
                 continue
             for release in releases:
                 proved, note = open_companion(name, data, release), release.ceremony.request.digest
-                for seen in pending[item.version]:
+                for seen in pending[item.version].values():
                     if (
                         is_signed := proved.get((seen.item.name.rpartition("/")[2], seen.item.sha256))
                     ) is not None:

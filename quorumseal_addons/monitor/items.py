@@ -50,7 +50,7 @@ class Item(Frozen, kw_only=True):
     """Why the item is not approved even if its bytes are, as a clause that can follow "but"."""
     url: str = ""
     metadata: str = ""
-    """What the npm registry tells installers about a version, as JSON."""
+    """The fingerprints of what the npm registry tells installers about a version, as JSON."""
     note: str = ""
     """For a bundle, a signature, or a platform-signed file, the digest of the request it verified for."""
     is_platform_signed: bool = False

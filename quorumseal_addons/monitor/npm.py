@@ -21,6 +21,7 @@ from quorumseal_addons.monitor.items import Item, fingerprint_of
 
 REMOVED: Final = fingerprint_of("removed")
 """The fingerprint of a version that was published and removed, of which only the name is known."""
+_SHA512: Final = re.compile(r"\Asha512-\S{88}\Z")
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _PROGRAM_DIRECTORY: Final = re.compile(r"^(\./)?node_modules/\.bin/(?=\w)")
 _GITHUB_REPOSITORY: Final = re.compile(
@@ -48,6 +49,7 @@ def _read_version(version: str, manifest: Any) -> Item:
     try:
         dist = manifest["dist"]
         metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity")}
+        hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
         return Item(
             name=version,
             # Without an integrity value, npm relies on SHA-1 or on nothing, so the URL matters as well.
@@ -56,8 +58,9 @@ def _read_version(version: str, manifest: Any) -> Item:
             ),
             version=version,
             is_withdrawn=bool(manifest.get("deprecated")),
-            url=str(dist["tarball"]),
-            metadata=json.dumps(metadata),
+            # Each dist-tag copies these fields, so large values would let a flood of tags fill the disk.
+            url=str(dist["tarball"])[:2000],
+            metadata=json.dumps(hashes | {"sha512": "".join(_SHA512.findall(str(metadata["digest"])))}),
         )
     except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.
         problem = "its metadata cannot be read"
@@ -102,9 +105,8 @@ def _integrity_of(tarball: bytes) -> str:
 
 
 def is_other_tarball(item: Item, data: bytes) -> bool:
-    """Return whether the metadata has a SHA-512 digest that this download lacks, so npm would reject it."""
-    digests = str(json.loads(item.metadata)["digest"])
-    return digests.startswith("sha512-") and _integrity_of(data) not in digests
+    """Return whether npm would reject a download, because the metadata has another SHA-512 digest."""
+    return json.loads(item.metadata)["sha512"] not in ("", _integrity_of(data))
 
 
 def find_difference(item: Item, tarball: bytes) -> str:
@@ -122,5 +124,5 @@ def find_difference(item: Item, tarball: bytes) -> str:
     # npm accepts any one of several digests, so a second digest would allow a second tarball.
     expected["digest"] = _integrity_of(tarball)
     served = json.loads(item.metadata)
-    fields = ", ".join(name for name in expected if expected[name] != served[name])
+    fields = ", ".join(name for name in expected if fingerprint_of(expected[name]) != served[name])
     return fields and f"the registry's metadata differs from the tarball in: {fields}"

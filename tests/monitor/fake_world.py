@@ -186,7 +186,7 @@ class Registry:
                     {
                         "draft": False,
                         "tag_name": name,
-                        "assets": [{**asset, "id": 1, "url": f"{self.url}/asset"}],
+                        "assets": [{**asset, "id": 1, "state": "uploaded", "url": f"{self.url}/asset"}],
                     }
                     for name, asset in assets.items()
                 ]
@@ -254,11 +254,11 @@ class World:
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self.org.state, self.org.store
 
-    def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
+    def sync_if_possible(self, **_: float) -> UserFacingError | None:
         self.on_sync()
         return self.sync_error
 
-    def download(self, digest: str, path: Path, *, max_bytes: int, seconds: float) -> None:
+    def download(self, digest: str, path: Path, **_: float) -> None:
         if digest not in self.storage:
             raise UserFacingError("artifact.missing", "The coordinator does not have the file", "Upload it.")
         path.write_bytes(self.storage[digest])

@@ -127,7 +127,7 @@ def test_an_outage_neither_ends_a_finding_nor_looks_like_a_removal(world: World,
 
 
 @each_kind
-@pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\x9b", "2\ud800", "2\udc80"], ids=ascii)
+@pytest.mark.parametrize("name", ["2\x1b[2J", "2\r", "2\x7f", "2\x9b", "2\ud800", "3\udc80"], ids=ascii)
 def test_a_name_with_control_characters_gives_cannot_tell_and_hides_nothing(
     world: World, kind: str, name: str
 ) -> None:

@@ -26,4 +26,4 @@ def test_restoring_a_tag_is_no_rollback_if_only_the_version_was_marked_as_bad() 
         sightings, tags_start_requests=False
     )
     assert [row.status for row in rows] == [Status.KEPT, Status.INVALID]
-    assert [find_problem(row, rows) for row in rows] == [None, None]
+    assert [find_problem(row, rows[:1], {restored.name}) for row in rows] == [None, None]

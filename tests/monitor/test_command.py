@@ -113,7 +113,7 @@ def test_the_table_lists_everything_with_its_approval(world: World) -> None:
     document = json.loads(world.run("--all --json", exit_code=3).out)
     assert [list(item) for item in document["items"]] == [list(row) for row in rows]
     assert document["items"][1]["approvers"] == ["alice", "carol"]
-    assert [finding["severity"] for finding in document["findings"]] == ["critical"]
+    assert [finding["severity"] for finding in document["findings"]] == ["alarm"]
     assert "approved as widget@1.0.0" in " ".join(world.run("--all", exit_code=3).out.split())
 
 

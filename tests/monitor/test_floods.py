@@ -86,3 +86,12 @@ def test_too_many_items_are_critical_and_end_no_finding(
     findings = "\n".join(world.findings())
     assert "more than 10 items" in findings
     assert "was revoked, but is still served" in findings
+
+
+def test_dist_tags_do_not_multiply_large_metadata_in_the_ledger(world: World) -> None:
+    registry = world.start("npm", "1.0.0")
+    registry.publish("1.0.1")
+    registry.metadata["1.0.1"] = {"dependencies": {"evil": "x" * 100_000}, "dist": {"tarball": "x" * 100_000}}
+    registry.dist_tags = {f"tag-{number}": "1.0.1" for number in range(100)}
+    assert len(world.findings()) == 101
+    assert (world.directory / "monitor.sqlite").stat().st_size < 1 << 20
