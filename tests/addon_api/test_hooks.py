@@ -42,6 +42,7 @@ import quorumseal_addons.notifications.service
 import quorumseal_addons.release_key.create_command
 import quorumseal_addons.release_key.platform_signing.verification
 import quorumseal_addons.release_key.policy_updates
+import quorumseal_addons.release_key.published_files
 import quorumseal_addons.release_key.service
 import quorumseal_addons.release_key.sign_command
 import quorumseal_addons.release_key.signatures
@@ -117,6 +118,7 @@ def test_every_hook_loads_a_module_that_implements_its_protocol() -> None:
         implemented(hooks.JOB_REQUESTER, quorumseal_addons.ci.as_job),
         implemented(hooks.JOB_CHECKER, quorumseal_addons.ci.job_request_checks),
         implemented(hooks.IMAGE_VERIFIER, quorumseal_addons.images.verification),
+        implemented(hooks.RELEASE_KEY_FILE_VERIFIER, quorumseal_addons.release_key.published_files),
         implemented(hooks.IMAGE_SIGNATURE_VERIFIER, quorumseal_addons.release_key.signatures),
         implemented(hooks.TIMESTAMP_VERIFIER, quorumseal_addons.timestamps.verification),
     }
