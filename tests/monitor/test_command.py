@@ -47,11 +47,13 @@ def test_a_single_maintainer_needs_no_optional_dependency(world: World) -> None:
     registries = [world.add_registry(kind) for kind in KINDS]
     for registry in registries:
         registry.publish("1.0.0")
+    output = ""
     for arguments in ([*(registry.location for registry in registries), "--accept", "--yes"], ["--all"]):
         command = [sys.executable, "-c", _WITHOUT_EXTRAS, "monitor", *arguments]
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stdout + result.stderr
-    assert "6 items at 6 locations" in result.stdout
+        output = result.stdout
+    assert "6 items at 6 locations" in output
 
 
 def test_a_scoped_npm_package_on_a_private_registry_can_be_monitored(world: World) -> None:
