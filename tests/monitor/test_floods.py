@@ -11,7 +11,7 @@ import pytest
 from quorumseal.governance.shipped_list import Label
 from quorumseal_addons.monitor.items import Item
 from quorumseal_addons.monitor.ledger import Ledger, Sighting
-from tests.harness.documents import MINUTE
+from tests.harness.documents import START
 from tests.monitor.fake_world import World, commit_of
 
 
@@ -53,7 +53,7 @@ def test_the_cost_of_a_tag_that_moves_often_is_linear(world: World, label: Label
         items = (
             Item(name="v2", tag="v2", version="v2", fingerprint=commit_of(str(move))) for move in range(moves)
         )
-        sightings = (Sighting(item=item, since=world.org.now - MINUTE, was_available=True) for item in items)
+        sightings = (Sighting(item=item, since=START, was_available=True) for item in items)
         ledger.save_sightings(registry.location, sightings)
         registry.publish("v2", "newest")
         if label:
