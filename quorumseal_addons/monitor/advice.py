@@ -53,7 +53,11 @@ def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[
         case "oci":
             if good := previous.sha256 if previous else next(iter(release.artifacts)) if release else "":
                 return "Restore the tag:", [["crane", "tag", "--", f"{name}@sha256:{good}", item.tag]]
-            return "Delete the tag:", [["crane", "delete", f"{name}:{item.tag}"]]
+            # Deleting by digest is not the default, because the attacker can tag an image that is in use.
+            fallback = f"delete @sha256:{item.sha256} instead, which removes the image with all of its tags"
+            return f"Delete the tag. If the registry refuses, {fallback}.", [
+                ["crane", "delete", f"{name}:{item.tag}"]
+            ]
         case "git":
             reference = f"refs/{'heads' if item.name.startswith('branch ') else 'tags'}/{item.tag}"
             if previous:

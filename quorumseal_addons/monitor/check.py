@@ -141,7 +141,7 @@ class Monitor:
             for own_rows, own_findings in checked:
                 rows += own_rows
                 findings += own_findings
-        findings = sorted(dict.fromkeys(findings), key=lambda finding: finding.severity.rank)
+        findings = sorted(dict.fromkeys(findings), key=lambda found: (found.severity.rank, found.is_removed))
         return Report(
             locations=[judge.location.text for judge in judges], rows=rows, findings=findings, shipped=shipped
         )
@@ -190,6 +190,7 @@ class Monitor:
                         text=text,
                         message=message,
                         key=key,
+                        is_removed=not row.seen.is_served,
                         advice=advice,
                         commands=commands,
                     )

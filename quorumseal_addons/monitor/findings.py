@@ -74,6 +74,8 @@ class Finding(Frozen, kw_only=True):
     """The text for notifications, if it has to differ."""
     key: Hidden[str] = ""
     """Distinguishes findings that have the same text, so that each of them is announced."""
+    is_removed: Hidden[bool] = False
+    """Whether the item is no longer served. Such findings come last, because the others are more urgent."""
     advice: str = ""
     commands: tuple[str, ...] = ()
 

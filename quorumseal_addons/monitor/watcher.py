@@ -122,14 +122,15 @@ class Watcher:
         ]
         if not (due := new + old):
             return
-        if channel := self._channels[name]:
-            _send(channel, due, state, at)
-        else:
-            for finding in due[:_MAX_LISTED]:
-                draw_finding(finding, Screen(sys.stderr))
+        channel = self._channels[name]
+        failures = _send(channel, due, state, at) if channel else []
+        for finding in () if channel else due[:_MAX_LISTED]:
+            draw_finding(finding, Screen(sys.stderr))
         self._sent |= {(name, finding): at for finding in due}
         if not is_repeated:
             ledger.save(f"told {name}", {finding.key + finding.text: "" for finding in due})
+        if failures:
+            raise failures[0]
 
 
 def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
@@ -142,8 +143,14 @@ def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
             yield Finding(severity=Severity.FACT, text=text, key=outcome.commit)
 
 
-def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
-    """Send one message about all the findings, so that a flood of items is not a flood of messages."""
+def _send(
+    channel: Channel, findings: Sequence[Finding], state: LogState, at: datetime
+) -> list[DeliveryError]:
+    """Send one message about all the findings, so that a flood of items is not a flood of messages.
+
+    Returns:
+        The errors for individual recipients, if the message reached at least one other recipient.
+    """
     organization, (kind, noun) = state.root.organisation, _KINDS[findings[0].severity]
     lines = [finding.message or finding.text for finding in findings[:_MAX_LISTED]]
     lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
@@ -178,3 +185,4 @@ def _send(channel: Channel, findings: Sequence[Finding], state: LogState, at: da
     # A message that reached somebody is not sent again, because the others would then get it every minute.
     if len(failures) == len(groups):
         raise failures[0] if failures else DeliveryError("the channel reaches no member and not audit")
+    return failures
