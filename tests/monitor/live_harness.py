@@ -182,8 +182,8 @@ def change_policy(team: ProcessOrg, tables: str) -> None:
     team.sign_proposal("bob")
 
 
-def release(team: ProcessOrg, version: str, artifacts: str) -> None:
+def release(team: ProcessOrg, version: str, artifacts: str, options: str = "") -> None:
     """Have alice request a release of her artifacts, and have the others approve it."""
-    team.run("alice", f"request widget@{version} {artifacts} --yes")
+    team.run("alice", f"request widget@{version} {artifacts} --yes {options}")
     for name in ("bob", "carol"):
-        team.run(name, f"approve widget@{version} --yes")
+        team.run(name, f"approve widget@{version} --yes {options}")

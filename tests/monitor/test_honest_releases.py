@@ -75,7 +75,7 @@ def test_honest_releases_cause_no_finding_and_a_rollback_or_revocation_can_be_re
             files = (
                 build(team.computer("alice"), version) for build in (build_wheel, build_sdist, build_tarball)
             )
-            release(team, version, " ".join(file.name for file in files))
+            release(team, version, " ".join(file.name for file in files), "--accept-warnings lower-version")
             publisher.wait_for(*(f"Delivered widget {version} to widget-{kind}" for kind in ("npm", "pypi")))
         auditor.wait_for_checks(2)
         auditor.stop()
