@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes the advice and the commands that limit the damage from a critical finding."""
 
+import re
 from collections.abc import Sequence
+from datetime import datetime
 
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal_addons.monitor.findings import Finding, Judge, Row, Status
+from quorumseal_addons.monitor.findings import Finding, Judge, Row, Status, version_numbers
+from quorumseal_addons.monitor.items import Item
 
 
 def draw_finding(finding: Finding, screen: Screen) -> None:
@@ -27,10 +30,23 @@ def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple
     return f"{advice} {step}".strip(), tuple(" ".join(map(shell_quote, command)) for command in commands)
 
 
+def _best_earlier_value(row: Row, same_name: Sequence[Row]) -> Item | None:
+    """Return the highest acceptable release that a tag has had. An attacker can choose the last one."""
+
+    def rank(other: Row) -> tuple[bool, list[int], datetime]:
+        numbers = version_numbers(other.release.version) if other.release else []
+        return other.release is not None, numbers, other.seen.since
+
+    best = max((other for other in same_name if other.is_acceptable), key=rank, default=row)
+    return None if best is row else best.seen.item
+
+
 def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[list[str]]]:
     location, item = row.location, row.seen.item
     name = location.name
-    previous = next((other.seen.item for other in reversed(same_name) if other is not row), None)
+    previous = _best_earlier_value(row, same_name) if item.tag else None
+    if item.tag and row.is_acceptable and previous is None:
+        return "Revoke the later release, or restore the tag when the hold has ended.", []
     fitting = judge.releases if location.kind == "npm" else judge.releases_named_by(item)
     release = next((release for release in reversed(fitting) if release.is_valid and release.artifacts), None)
     registry = ["--registry", location.url] if location.url else []
@@ -41,7 +57,11 @@ def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[
                 return "Restore the tag:", [
                     ["npm", "dist-tag", "add", *registry, "--", f"{name}@{good}", item.tag]
                 ]
+            if item.tag == "latest":
+                return "Publish a good version, because npm cannot remove this tag.", []
             return "Remove the tag:", [["npm", "dist-tag", "rm", *registry, "--", name, item.tag]]
+        case "npm" if not re.fullmatch(r"\d+\.\d+\.\d+([-+][\w.+-]+)?", item.version):
+            return "", []  # npm would read this name as a range, which could include good versions.
         case "npm":
             command = ["npm", "deprecate", *registry, f"{name}@{item.version}", "Do not install this version"]
             return "Deprecate it, although it then remains installable:", [command]

@@ -135,10 +135,15 @@ class Monitor:
     ) -> Report:
         rows: list[Row] = []
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
-            checked = pool.map(
-                lambda judge: self._check(judge, judges[judge], listings[judge.location.text]), judges
-            )
-            for own_rows, own_findings in checked:
+            checks = [
+                pool.submit(self._check, *pair, listings[pair[0].location.text]) for pair in judges.items()
+            ]
+            for judge, check in zip(judges, checks, strict=True):
+                try:
+                    own_rows, own_findings = check.result()
+                except Exception as error:  # One location's failure must not hide the others' findings.
+                    text = f"Cannot tell what {judge.location} serves: {describe_error(error)}."
+                    own_rows, own_findings = [], [_cannot_tell(text)]
                 rows += own_rows
                 findings += own_findings
         findings = sorted(dict.fromkeys(findings), key=lambda found: (found.severity.rank, found.is_removed))
@@ -172,7 +177,7 @@ class Monitor:
                 Finding(severity=Severity.CRITICAL, text=f"{location} has had more than {MAX_ITEMS:,} items.")
             )
         by_name = defaultdict[str, list[Row]](list)
-        for row in (row for row in rows if row.status in (Status.APPROVED, Status.KEPT)):
+        for row in (row for row in rows if row.is_acceptable or row.is_held):
             by_name[row.seen.item.name].append(row)
         served = {row.seen.item.name for row in rows if row.seen.is_served}
         # Old findings and a flood of new names must not push a moved tag off a screen or a notification.

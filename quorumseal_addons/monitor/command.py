@@ -104,6 +104,8 @@ def run(options: Options) -> int:
         Screen(sys.stderr if options.csv or options.json else sys.stdout),
     )
     token_files = {host: Path(file) for host, _, file in (text.partition("=") for text in options.token_file)}
+    if not all("=" in text for text in options.token_file):
+        raise UserFacingError("usage.arguments", "--token-file needs HOST=FILE", "Add the name of the host.")
     own_options = "".join(f" --token-file {shell_quote(text)}" for text in options.token_file)
     if is_alone:
         monitor, report = _check_alone(path, options.locations, token_files)

@@ -64,6 +64,14 @@ class Row(Frozen, kw_only=False):
     is_late: bool = False
     """Whether the item was served before its first approval, allowing for clock differences."""
 
+    @property
+    def is_acceptable(self) -> bool:
+        return self.status in (Status.APPROVED, Status.KEPT)
+
+    @property
+    def is_held(self) -> bool:
+        return self.release is not None and self.release.validity is Validity.HELD
+
 
 class Finding(Frozen, kw_only=True):
     """Something that people must know. The severity is critical, warning, or unknown ("cannot tell")."""
@@ -226,7 +234,7 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
 def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[Severity, str] | None:
     """Return the severity and the end of a sentence about an item.
 
-    ``same_name`` has the approved and kept rows with the item's name, and ``served`` has all served names.
+    ``same_name`` has the acceptable and held rows with this name, and ``served`` has all served names.
     """
     seen, item = row.seen, row.seen.item
     is_available = seen.is_served and not item.is_withdrawn
@@ -242,10 +250,12 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     is_record = row.release and item.note and not item.is_platform_signed
     if row.status is Status.INVALID and is_available and not is_record:
         return Severity.CRITICAL, f"{row.reason}, but is still served."
-    if row.status not in (Status.APPROVED, Status.KEPT):
+    if not row.is_acceptable:
         return None
-    if item.tag and seen.is_served and any(_is_newer(other, row) for other in same_name):
-        return Severity.CRITICAL, "was moved back to an earlier release."
+    # A hold does not excuse a rollback, because one stolen laptop may be enough to put a release on hold.
+    if item.tag and seen.is_served and (newer := [other for other in same_name if _is_newer(other, row)]):
+        reason = " The later release is on hold, but is not revoked." * all(other.is_held for other in newer)
+        return Severity.CRITICAL, f"was moved back to an earlier release.{reason}"
     is_replaced = not seen.is_served and item.name in served
     if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
         return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
@@ -253,7 +263,7 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
 
 
 def _is_newer(other: Row, row: Row) -> bool:
-    """Return whether a tag once pointed to something that is still acceptable, and is newer than ``row``.
+    """Return whether a tag once pointed to something newer than ``row``.
 
     A newer release was approved later and does not have a lower version number. Requiring both keeps a
     backport or a ratification from looking like a rollback.

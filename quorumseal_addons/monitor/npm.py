@@ -15,9 +15,10 @@ import tarfile
 from base64 import b64encode
 from collections.abc import Iterator
 from typing import Any, Final
+from urllib.parse import urljoin
 
 from quorumseal.frozen import replace
-from quorumseal_addons.monitor.items import Item, fingerprint_of
+from quorumseal_addons.monitor.items import CannotTellError, Item, fingerprint_of
 
 REMOVED: Final = fingerprint_of("removed")
 """The fingerprint of a version that was published and removed, of which only the name is known."""
@@ -31,30 +32,41 @@ _GITHUB_REPOSITORY: Final = re.compile(
 """The spellings of a dependency on a GitHub repository, which ``npm publish`` rewrites."""
 
 
-def read_packument(data: bytes) -> Iterator[Item]:
+def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
     """Yield the versions, removed versions, and dist-tags in a package's metadata document."""
-    document = json.loads(data)
-    versions = {
-        version: _read_version(version, manifest) for version, manifest in document["versions"].items()
-    }
+    try:
+        document, origin = json.loads(data), urljoin(registry_url, "/")
+        versions = {name: _read_version(name, own, origin) for name, own in document["versions"].items()}
+    except RecursionError:
+        if b'"versions"' not in data:
+            raise
+        # No outage looks like this. An uploader can nest metadata so deeply that only npm can still parse it,
+        # and hide a version behind it. The item makes this a critical finding that outlasts the version.
+        problem = "its metadata is nested too deeply"
+        yield Item(
+            name="(unknown)", fingerprint=fingerprint_of(problem), version="(unknown)", problem=problem
+        )
+        raise CannotTellError(problem) from None
     yield from versions.values()
     for tag, version in document["dist-tags"].items():
         missing = Item(name="", fingerprint=fingerprint_of(version), problem="it points to no version")
-        yield replace(versions.get(str(version), missing), name=f"tag {tag}", tag=tag)
+        # npm installs whatever a dist-tag points to, even if that version is deprecated.
+        yield replace(versions.get(str(version), missing), name=f"tag {tag}", tag=tag, is_withdrawn=False)
     for version in document.get("time", {}).keys() - {*versions, "created", "modified", "unpublished"}:
         yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
 
 
-def _read_version(version: str, manifest: Any) -> Item:
+def _read_version(version: str, manifest: Any, origin: str) -> Item:
     try:
         dist = manifest["dist"]
         metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity")}
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
+        # npm ignores the integrity value if the URL looks like a Git repository, and old versions have none.
+        is_pinned = dist.get("integrity") and dist["tarball"].startswith(origin)
         return Item(
             name=version,
-            # Without an integrity value, npm relies on SHA-1 or on nothing, so the URL matters as well.
             fingerprint=fingerprint_of(
-                metadata, dist.get("integrity") or [dist.get("shasum"), dist["tarball"]]
+                metadata, None if is_pinned else [dist.get("shasum"), dist["tarball"]]
             ),
             version=version,
             is_withdrawn=bool(manifest.get("deprecated")),

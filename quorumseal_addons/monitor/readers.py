@@ -110,7 +110,7 @@ def _read_items(location: Location, fetcher: Fetcher) -> Iterator[Item]:
 
 def _read_npm(name: str, url: str, get: _Get) -> Iterator[Item]:
     # The query parameter bypasses the registry's cache, which would delay a finding by minutes.
-    return read_packument(get(f"{url}/{quote(name, safe='@')}?write=true", "application/json").body)
+    return read_packument(get(f"{url}/{quote(name, safe='@')}?write=true", "application/json").body, url)
 
 
 class _IndexPage(HTMLParser):

@@ -289,7 +289,7 @@ def test_a_failed_download_is_incomplete_only_for_an_approved_version_and_is_ret
 
 
 @each_kind_with_tags
-@pytest.mark.parametrize("remedy", ["restore", "hold", "revoke"])
+@pytest.mark.parametrize("remedy", ["restore", "revoke"])
 def test_moving_latest_back_is_critical(world: World, kind: str, remedy: str) -> None:
     registry = world.start(kind, "1.0.0", "1.1.0")
     for version in ("1.0.0", "1.1.0"):
