@@ -26,8 +26,8 @@ def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple
     advice = "If this was not intended, replace every token and notify the registry." if is_intrusion else ""
     if not row.seen.is_served:
         return advice, ()
-    step, commands = _steps(row, judge, same_name)
-    return f"{advice} {step}".strip(), tuple(" ".join(map(shell_quote, command)) for command in commands)
+    step, command = _remedy(row, judge, same_name)
+    return f"{advice} {step}".strip(), (" ".join(map(shell_quote, command)),) if command else ()
 
 
 def _best_earlier_value(row: Row, same_name: Sequence[Row]) -> Item | None:
@@ -41,7 +41,8 @@ def _best_earlier_value(row: Row, same_name: Sequence[Row]) -> Item | None:
     return None if best is row else best.seen.item
 
 
-def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[list[str]]]:
+def _remedy(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[str]]:
+    """Return what to do, and the arguments of the command that does it, if there is one."""
     location, item = row.location, row.seen.item
     name = location.name
     previous = _best_earlier_value(row, same_name) if item.tag else None
@@ -52,44 +53,36 @@ def _steps(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, list[
     registry = ["--registry", location.url] if location.url else []
     match location.kind:
         case "npm" if item.tag:
-            if previous or (release and item.tag == "latest"):
-                good = previous.version if previous else release.version if release else ""
-                return "Restore the tag:", [
-                    ["npm", "dist-tag", "add", *registry, "--", f"{name}@{good}", item.tag]
-                ]
+            if good := previous or (release if item.tag == "latest" else None):
+                package = f"{name}@{good.version}"
+                return "Restore the tag:", ["npm", "dist-tag", "add", *registry, "--", package, item.tag]
             if item.tag == "latest":
                 return "Publish a good version, because npm cannot remove this tag.", []
-            return "Remove the tag:", [["npm", "dist-tag", "rm", *registry, "--", name, item.tag]]
+            return "Remove the tag:", ["npm", "dist-tag", "rm", *registry, "--", name, item.tag]
         case "npm" if not re.fullmatch(r"\d+\.\d+\.\d+([-+][\w.+-]+)?", item.version):
             return "", []  # npm would read this name as a range, which could include good versions.
         case "npm":
             command = ["npm", "deprecate", *registry, f"{name}@{item.version}", "Do not install this version"]
-            return "Deprecate it, although it then remains installable:", [command]
+            return "Deprecate it, although it then remains installable:", command
         case "crates":
             version = item.name.removesuffix(".crate")[len(name) + 1 :]
-            return "Yank it, although lock files can still use it:", [
-                ["cargo", "yank", f"--version={version}", name]
-            ]
+            command = ["cargo", "yank", f"--version={version}", name]
+            return "Yank it, although lock files can still use it:", command
         case "oci":
-            if good := previous.sha256 if previous else next(iter(release.artifacts)) if release else "":
-                return "Restore the tag:", [["crane", "tag", "--", f"{name}@sha256:{good}", item.tag]]
+            if digest := previous.sha256 if previous else next(iter(release.artifacts)) if release else "":
+                return "Restore the tag:", ["crane", "tag", "--", f"{name}@sha256:{digest}", item.tag]
             # Deleting by digest is not the default, because the attacker can tag an image that is in use.
             fallback = f"delete @sha256:{item.sha256} instead, which removes the image with all of its tags"
-            return f"Delete the tag. If the registry refuses, {fallback}.", [
-                ["crane", "delete", f"{name}:{item.tag}"]
-            ]
+            command = ["crane", "delete", f"{name}:{item.tag}"]
+            return f"Delete the tag. If the registry refuses, {fallback}.", command
         case "git":
             reference = f"refs/{'heads' if item.name.startswith('branch ') else 'tags'}/{item.tag}"
             if previous:
-                return "Restore it:", [
-                    ["git", "push", "--force", name, f"{previous.fingerprint}:{reference}"]
-                ]
+                return "Restore it:", ["git", "push", "--force", name, f"{previous.fingerprint}:{reference}"]
             if release and not item.name.startswith("branch "):
                 return f"Point it to the commit in the git-commit.txt of {release.ceremony.release}.", []
-            return "Delete it:", [["git", "push", name, f":{reference}"]]
+            return "Delete it:", ["git", "push", name, f":{reference}"]
         case "github":
-            asset = item.name.rpartition("/")[2]
-            return "Delete it:", [
-                ["gh", "release", "delete-asset", "--repo", name, "--", item.version, asset]
-            ]
+            command = ["gh", "release", "delete-asset", "--repo", name, "--", item.version, item.file_name]
+            return "Delete it:", command
     return "Then yank or delete the file on the index's website.", []

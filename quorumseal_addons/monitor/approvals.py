@@ -3,12 +3,14 @@
 
 from collections.abc import Iterator, Mapping
 from datetime import datetime
+from itertools import chain
 from typing import Final
 
 from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import Revocation
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
-from quorumseal.rules.log_state import LogState
+from quorumseal.rules.log_state import LogState, revocations_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policy_settings import Target
 from quorumseal.rules.receipts import MAX_REQUEST_AGE
@@ -17,7 +19,7 @@ from quorumseal.rules.release_validity import Validity, validity_of
 _VALID: Final = (Validity.GOOD, Validity.AWAITS_WITNESS, Validity.PROVISIONAL)
 
 
-class Release(Frozen):
+class Release(Frozen, kw_only=False):
     """An approved request, and the artifacts that it has for one target."""
 
     target: Target
@@ -58,16 +60,19 @@ class ReleaseReader:
                 self._loaded[digest] = state.size, (ceremony := load_ceremony(history, digest))
             validity = validity_of(ceremony, state, history, at=at).condition
             # A release that a new log dropped is history, which only shipped.txt can acknowledge.
-            if validity is Validity.UNLISTED or (
-                ceremony.request.action.is_temporary and not target.break_glass
-            ):
+            is_excluded = ceremony.request.action.is_temporary and not target.break_glass
+            if validity is Validity.UNLISTED or is_excluded:
                 continue
             artifacts: dict[str, frozenset[str]] = {}
-            for artifact in (
-                artifact for found in target.matches(ceremony.request).values() for artifact in found
-            ):
+            for artifact in chain.from_iterable(target.matches(ceremony.request).values()):
                 sha256 = artifact.digest.sha256.hex()
                 artifacts[sha256] = artifacts.get(sha256, frozenset()) | {artifact.name.rpartition("/")[2]}
-            yield Release(
-                target=target, ceremony=ceremony, validity=validity, state=state, artifacts=artifacts
-            )
+            yield Release(target, ceremony, validity, state, artifacts)
+
+
+def active_revocations(
+    target: Target, state: LogState, history: LogHistory, *, at: datetime
+) -> list[Revocation]:
+    """Return the revocations and holds that are in effect for a target's product."""
+    revocations = (outcome.revocation for outcome in revocations_of(state, history, target.product))
+    return [revocation for revocation in revocations if revocation and revocation.is_active_at(at)]

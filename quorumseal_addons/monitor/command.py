@@ -16,12 +16,7 @@ from quorumseal.cli.options import AgentOptions, home_option
 from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
 from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain
-from quorumseal.governance.shipped_list import (
-    MAX_SHIPPED_BYTES,
-    Label,
-    read_shipped,
-    write_shipped,
-)
+from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, read_shipped, write_shipped
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.severity import Severity
 from quorumseal.rules.policy_settings import LOCATION
@@ -53,6 +48,7 @@ with --accept. A location is one of these, quoted if it includes a URL:
 The exit code is 3 for a critical finding, and 7 for an incomplete check."""
 
 MAX_SHOWN: Final = 20
+_HELP: Final = "quorumseal monitor --help"
 _DEFAULT_LIST: Final = "shipped.txt"
 _COLUMNS: Final = (
     "location name fingerprint status reason served first_seen release request approved_at approvers late"
@@ -71,38 +67,34 @@ class Options(AgentOptions, YesOption):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "locations", nargs="*", metavar="LOCATION", help="a location to check (--accept saves it)"
-    )
-    parser.add_argument("--accept", action="store_true", help="add the unapproved items to shipped.txt")
-    parser.add_argument("--shipped", metavar="FILE", help="check against this file, without an agent")
-    parser.add_argument(
+    add = parser.add_argument
+    add("locations", nargs="*", metavar="LOCATION", help="a location to check (--accept saves it)")
+    add("--accept", action="store_true", help="add the unapproved items to shipped.txt")
+    add("--shipped", metavar="FILE", help="check against this file, without an agent")
+    add(
         "--token-file",
         action="append",
         default=[],
         metavar="HOST=FILE",
         help="read a host's token from a file",
     )
-    parser.add_argument("--all", action="store_true", help="list every item and its approval")
-    parser.add_argument("--csv", action="store_true", help="print that list as CSV")
+    add("--all", action="store_true", help="list every item and its approval")
+    add("--csv", action="store_true", help="print that list as CSV")
     add_yes_option(parser)
-    parser.add_argument("--home", metavar="DIR", help="the agent home directory (default: ~/.quorumseal)")
+    add("--home", metavar="DIR", help="the agent home directory (default: ~/.quorumseal)")
     parser.set_defaults(source=None, out=None)
 
 
 def run(options: Options) -> int:
     # The presence of shipped.txt never selects the mode. Otherwise, a draft could replace the quorum's list.
-    has_agent = (
-        bool(options.home or os.environ.get("QUORUMSEAL_HOME")) or Path("~/.quorumseal").expanduser().exists()
-    )
+    home = options.home or os.environ.get("QUORUMSEAL_HOME")
+    has_agent = bool(home) or Path("~/.quorumseal").expanduser().exists()
     is_alone = bool(options.locations or options.shipped) or not has_agent
     if (is_alone and options.home) or options.csv + options.json + options.accept > 1:
         reason = "Use at most one of --csv, --json, and --accept, and no --home with LOCATION or --shipped"
         raise UserFacingError("usage.arguments", reason, "Remove the extra option.")
-    path, screen = (
-        options.shipped or _DEFAULT_LIST,
-        Screen(sys.stderr if options.csv or options.json else sys.stdout),
-    )
+    path = options.shipped or _DEFAULT_LIST
+    screen = Screen(sys.stderr if options.csv or options.json else sys.stdout)
     token_files = {host: Path(file) for host, _, file in (text.partition("=") for text in options.token_file)}
     if not all("=" in text for text in options.token_file):
         raise UserFacingError("usage.arguments", "--token-file needs HOST=FILE", "Add the name of the host.")
@@ -118,22 +110,19 @@ def run(options: Options) -> int:
         return _accept(report, path, screen, again, is_alone=is_alone, yes=options.yes)
     critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
     if options.csv:
-        sys.stdout.writelines(
-            map(csv_line, [_COLUMNS.split(), *(_cells(row).values() for row in report.rows)])
-        )
+        table = [_COLUMNS.split(), *(_cells(row).values() for row in report.rows)]
+        sys.stdout.writelines(map(csv_line, table))
     if options.json:
         items = {"items": plain([_cells(row) for row in report.rows])} if options.all else {}
-        print_json(
-            {"done": not unknown, "locations": report.locations, "findings": plain(report.findings), **items}
-        )
+        result = {"done": not unknown, "locations": report.locations, "findings": plain(report.findings)}
+        print_json({**result, **items})
     else:
         _draw(report, screen, monitor.ledger, show_all=options.all)
         if any(row.status is Status.UNAPPROVED for row in report.rows):
             named = "".join(f" {shell_quote(location)}" for location in options.locations)
             screen.line()
-            screen.command(
-                "To acknowledge these items after you have investigated:", f"{again}{named} --accept"
-            )
+            accept = f"{again}{named} --accept"
+            screen.command("To acknowledge these items after you have investigated:", accept)
     return ExitCode.REFUSED if critical else ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
 
 
@@ -141,28 +130,22 @@ def _check_alone(path: str, added: Sequence[str], token_files: Mapping[str, Path
     try:
         shipped = read_shipped(read_bytes(path, MAX_SHIPPED_BYTES)) if Path(path).exists() else {}
     except FormatError as error:
-        raise UserFacingError(
-            "usage.file", f"{shell_quote(path)} is invalid: {error.facts['detail']}", "Correct it."
-        ) from None
+        reason = f"{shell_quote(path)} is invalid: {error.facts['detail']}"
+        raise UserFacingError("usage.file", reason, "Correct it.") from None
     locations, prefixes = {*added, *(location for location, _, _ in shipped)}, []
     if not locations:
         reason = f"There is nothing to monitor, because {shell_quote(path)} is missing or empty"
-        raise UserFacingError(
-            "usage.arguments", reason, "To see how to start:", command="quorumseal monitor --help"
-        )
+        raise UserFacingError("usage.arguments", reason, "To see how to start:", command=_HELP)
     for location in map(Location.parse, locations):
         if location.kind not in KINDS or not re.fullmatch(LOCATION, location.text, re.ASCII):
             reason = f"{shell_quote(location.text)} is not a location"
-            raise UserFacingError(
-                "usage.arguments", reason, "To list the forms:", command="quorumseal monitor --help"
-            )
+            raise UserFacingError("usage.arguments", reason, "To list the forms:", command=_HELP)
         # The user chose these addresses, so they may be on a private network.
         with suppress(CannotTellError, UserFacingError):
-            prefixes.append(
-                f"oci://{read_reference(location.name).host}"
-                if location.kind == "oci"
-                else registry_url(location)
-            )
+            if location.kind == "oci":
+                prefixes.append(f"oci://{read_reference(location.name).host}")
+            else:
+                prefixes.append(registry_url(location))
     monitor = Monitor(Fetcher(prefixes, token_files), Ledger(Path(f"{path}.sqlite")))
     return monitor, monitor.check_alone(locations, shipped)
 
@@ -173,33 +156,26 @@ def _cells(row: Row) -> dict[str, Cell]:
     served = "no" if not seen.is_served else "withdrawn" if item.is_withdrawn else "yes"
     cells: list[Cell] = [row.location.text, *item.key, row.status, row.reason, served, seen.since]
     if row.release and ceremony:
-        approvers = tuple(
-            own.decision.signer for own in ceremony.decisions if isinstance(own.decision, Approval)
-        )
+        decisions = (own.decision for own in ceremony.decisions)
+        approvers = tuple(decision.signer for decision in decisions if isinstance(decision, Approval))
         approved_at = row.release.approved_at
         cells += [ceremony.release, ceremony.request.digest, approved_at, approvers, row.is_late]
     return dict(zip_longest(_COLUMNS.split(), cells))
 
 
 def _draw(report: Report, screen: Screen, ledger: Ledger, *, show_all: bool) -> None:
-    critical, places = report.having(Severity.CRITICAL), count_text(len(report.locations), "location")
+    critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
+    places = count_text(len(report.locations), "location")
     if critical:
-        screen.say(
-            Severity.CRITICAL,
-            f"The monitor has {count_text(len(critical), 'critical finding')} for {places}.",
-        )
-    elif report.having(Severity.UNKNOWN):
-        screen.say(
-            Severity.UNKNOWN, "Cannot tell whether everything was approved, because the check is incomplete."
-        )
+        headline = f"The monitor has {count_text(len(critical), 'critical finding')} for {places}."
+    elif unknown:
+        headline = "Cannot tell whether everything was approved, because the check is incomplete."
     else:
-        screen.say(
-            Severity.FACT,
-            f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}.",
-        )
+        headline = f"Nothing unexpected is among the {count_text(len(report.rows), 'item')} at {places}."
+    screen.say(Severity.CRITICAL if critical else Severity.UNKNOWN if unknown else Severity.FACT, headline)
     shown = ledger.load("shown")
     warnings = [warning for warning in report.having(Severity.WARNING) if warning.text not in shown]
-    for findings in (critical, report.having(Severity.UNKNOWN), warnings, report.having(Severity.FACT)):
+    for findings in (critical, unknown, warnings, report.having(Severity.FACT)):
         _draw_findings(findings, screen, limit=len(findings) if show_all else MAX_SHOWN)
     ledger.save("shown", {warning.text: "" for warning in (warnings if show_all else warnings[:MAX_SHOWN])})
     for index, row in enumerate(report.rows if show_all else ()):
@@ -221,44 +197,30 @@ def _draw_findings(findings: Sequence[Finding], screen: Screen, *, limit: int) -
 
 def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: bool, yes: bool) -> int:
     """Add the unapproved items to the list. In an organization, the result is only a draft."""
-    if report.shipped is None or (report.having(Severity.UNKNOWN) and not report.having(Severity.CRITICAL)):
+    unknown, file = report.having(Severity.UNKNOWN), shell_quote(path)
+    if report.shipped is None or (unknown and not report.having(Severity.CRITICAL)):
         screen.say(Severity.UNKNOWN, "Nothing was written, because the check is incomplete.")
-        _draw_findings(report.having(Severity.UNKNOWN), screen, limit=MAX_SHOWN)
+        _draw_findings(unknown, screen, limit=MAX_SHOWN)
         return ExitCode.CANNOT_TELL
-    listed = {location for location, _, _ in report.shipped}
-    new = {
-        (row.location.text, *row.seen.item.key): (
-            row,
-            Label.KEPT
-            if is_alone or (row.seen.is_history and row.location.text not in listed)
-            else Label.BAD,
-        )
-        for row in report.rows
-        if row.status is Status.UNAPPROVED
-    }
-    screen.say(Severity.FACT, f"{shell_quote(path)} needs {count_text(len(new), 'new line')}.")
-    for row, label in new.values():
+    shipped, listed = dict(report.shipped), {location for location, _, _ in report.shipped}
+    new = [row for row in report.rows if row.status is Status.UNAPPROVED]
+    screen.say(Severity.FACT, f"{file} needs {count_text(len(new), 'new line')}.")
+    for row in new:
+        is_kept = is_alone or (row.seen.is_history and row.location.text not in listed)
+        label = shipped[(row.location.text, *row.seen.item.key)] = Label.KEPT if is_kept else Label.BAD
         screen.item(f"{label:4}", subject_of(row) + " (not served)" * (not row.seen.is_served))
-    _draw_findings(report.having(Severity.UNKNOWN), screen, limit=MAX_SHOWN)
+    _draw_findings(unknown, screen, limit=MAX_SHOWN)
     if new:
         screen.line()
-        screen.line(
-            '"kept" allows an item to be served, and "bad" marks an incident. You can edit these labels.'
-        )
-        if not (yes or is_confirmed(f"write {shell_quote(path)}")):
-            raise UserFacingError(
-                "dialogue.declined",
-                "Canceled. Nothing was written",
-                "To write the file, run the command again.",
-            )
-        replace_file(
-            path, write_shipped({**report.shipped, **{key: label for key, (_, label) in new.items()}})
-        )
+        legend = '"kept" allows an item to be served, and "bad" marks an incident. You can edit these labels.'
+        screen.line(legend)
+        if not (yes or is_confirmed(f"write {file}")):
+            next_step = "To write the file, run the command again."
+            raise UserFacingError("dialogue.declined", "Canceled. Nothing was written", next_step)
+        replace_file(path, write_shipped(shipped))
         if is_alone:
             screen.command("Wrote the file. Run this on a schedule:", again)
         else:
-            screen.command(
-                "Wrote the draft. An administrator proposes it with:",
-                f"quorumseal policy edit --shipped {shell_quote(path)}",
-            )
-    return ExitCode.CANNOT_TELL if report.having(Severity.UNKNOWN) else ExitCode.DONE
+            propose = f"quorumseal policy edit --shipped {file}"
+            screen.command("Wrote the draft. An administrator proposes it with:", propose)
+    return ExitCode.CANNOT_TELL if unknown else ExitCode.DONE

@@ -22,13 +22,7 @@ from quorumseal.artifacts.downloads import check_address
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.system.files import read_bytes
-from quorumseal.system.http_client import (
-    MAX_REDIRECTS,
-    REDIRECTS,
-    HttpClient,
-    HttpResponse,
-    parse_http_url,
-)
+from quorumseal.system.http_client import MAX_REDIRECTS, REDIRECTS, HttpClient, HttpResponse, parse_http_url
 from quorumseal_addons.monitor.items import CannotTellError
 
 MAX_LISTING_BYTES: Final = 64 << 20
@@ -70,10 +64,8 @@ class Fetcher:
         """Obey the ``Retry-After`` header of an error response, for at most an hour."""
         if response.status >= HTTPStatus.BAD_REQUEST and (text := response.headers.get("retry-after")):
             with suppress(ValueError, OverflowError):
-                seconds = (
-                    int(text) if text.isdigit() else parsedate_to_datetime(text).timestamp() - time.time()
-                )
-                self._retry_at[host] = time.monotonic() + min(seconds, _MAX_RETRY_SECONDS)
+                wait = int(text) if text.isdigit() else parsedate_to_datetime(text).timestamp() - time.time()
+                self._retry_at[host] = time.monotonic() + min(wait, _MAX_RETRY_SECONDS)
 
     def get_listing(self, url: str, accept: str, *, deadline: float) -> HttpResponse:
         """Return a decompressed response, which is the previous one if the server says nothing changed."""
@@ -106,10 +98,8 @@ class Fetcher:
             client = HttpClient(seconds=seconds, check_address=check)
             response = client.call("GET", address, sent, max_bytes=max_bytes)
             self.note_retry_time(address.authority, response)
-            if response.status in (
-                HTTPStatus.OK,
-                HTTPStatus.NOT_MODIFIED if "If-None-Match" in sent else None,
-            ):
+            is_unchanged = response.status == HTTPStatus.NOT_MODIFIED and "If-None-Match" in sent
+            if response.status == HTTPStatus.OK or is_unchanged:
                 return response
             if response.status not in REDIRECTS:
                 raise CannotTellError(f"the server responded with HTTP status {response.status}")

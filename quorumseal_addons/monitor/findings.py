@@ -30,6 +30,7 @@ from quorumseal_addons.monitor.npm import REMOVED
 MAX_DELIVERY_DELAY: Final = timedelta(hours=1)
 NOT_APPROVED: Final = "was not approved"
 _MAX_TAG_CHARS: Final = 300
+_PLAIN_NAME: Final = re.compile(r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?")
 _CLOCK_TOLERANCE: Final = timedelta(seconds=1)
 _INVALID: Final = {
     Validity.REVOKED: "was revoked",
@@ -73,7 +74,7 @@ class Row(Frozen, kw_only=False):
         return self.release is not None and self.release.validity is Validity.HELD
 
 
-class Finding(Frozen, kw_only=True):
+class Finding(Frozen, kw_only=False):
     """Something that people must know. The severity is critical, warning, or unknown ("cannot tell")."""
 
     severity: Severity
@@ -86,6 +87,11 @@ class Finding(Frozen, kw_only=True):
     """Whether the item is no longer served. Such findings come last, because the others are more urgent."""
     advice: str = ""
     commands: tuple[str, ...] = ()
+
+
+def cannot_tell(text: str) -> Finding:
+    """Return a finding that makes the check incomplete."""
+    return Finding(Severity.UNKNOWN, text)
 
 
 def tag_fits(tag: str, version: str) -> bool:
@@ -105,15 +111,16 @@ class Judge:
         releases: Sequence[Release],
         revocations: Sequence[Revocation],
         shipped: ShippedList,
+        tags_start_requests: bool = False,
     ) -> None:
-        self.location, self._shipped = location, shipped
+        self.location, self._shipped, self._tags_start_requests = location, shipped, tags_start_requests
         self.releases = sorted(releases, key=lambda release: version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
         self._listed_names = {name for listed, name, _ in shipped if listed == location.text}
-        self._by_hash, self._by_version, self._by_prefix = (
-            defaultdict[str, list[Release]](list) for _ in range(3)
-        )
+        self._by_hash = defaultdict[str, list[Release]](list)
+        self._by_version = defaultdict[str, list[Release]](list)
+        self._by_prefix = defaultdict[str, list[Release]](list)
         for release in self.releases:
             self._by_version[release.version].append(release)
             version = release.version.removeprefix("v")
@@ -141,24 +148,21 @@ class Judge:
         return next((self._by_prefix[prefix] for prefix in prefixes if prefix in self._by_prefix), [])
 
     def _is_bound(self, item: Item, release: Release) -> bool:
-        has_name = item.name.rpartition("/")[2] in release.artifacts[item.sha256]
+        has_name = item.file_name in release.artifacts[item.sha256]
         if self.location.kind == "npm":
             return item.version == release.version
         if self.location.kind in ("pypi", "crates"):
             return has_name
         return tag_fits(item.version, release.version) and (has_name or self.location.kind != "github")
 
-    def judge(self, seen: Sighting, *, tags_start_requests: bool, was_approved: bool) -> Row:
+    def _judge(self, seen: Sighting, *, was_approved: bool) -> Row:
         """Return the conclusion about an item. ``was_approved`` refers to earlier items of this name."""
         item = seen.item
-        label, same_bytes = (
-            self._shipped.get((self.location.text, *item.key)),
-            self._by_hash.get(item.sha256, []),
-        )
+        label = self._shipped.get((self.location.text, *item.key))
+        same_bytes = self._by_hash.get(item.sha256, [])
         bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
-        bound += (
-            [own for own in self.releases if own.ceremony.request.digest == item.note] if item.note else []
-        )
+        if item.note:
+            bound += [release for release in self.releases if release.ceremony.request.digest == item.note]
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
@@ -179,7 +183,8 @@ class Judge:
         if seen.is_served and item.url and not (item.sha256 or item.problem) and self.releases_named_by(item):
             return row(Status.UNKNOWN)
         is_new_name = not was_approved and item.name not in self._listed_names
-        if tags_start_requests and is_new_name and item.name == item.tag and not self.releases_named_by(item):
+        is_new_tag = is_new_name and item.name == item.tag
+        if self._tags_start_requests and is_new_tag and not self.releases_named_by(item):
             return row(Status.IGNORED)
         if same_bytes:
             problem = item.problem or f"its name does not fit {same_bytes[0].ceremony.release}"
@@ -190,14 +195,11 @@ class Judge:
             reason = "was moved to unapproved content" if item.tag else "was replaced with unapproved content"
         return row(Status.UNAPPROVED, reason=reason)
 
-    def judge_all(self, sightings: Sightings, *, tags_start_requests: bool) -> list[Row]:
+    def judge_all(self, sightings: Sightings) -> list[Row]:
         """Return the rows for all items, in the order in which the monitor first saw them."""
         rows, good_names = [], set[str]()
         for seen in sorted(sightings.values(), key=lambda seen: (seen.since, seen.item.name)):
-            is_known = seen.item.name in good_names
-            rows.append(
-                row := self.judge(seen, tags_start_requests=tags_start_requests, was_approved=is_known)
-            )
+            rows.append(row := self._judge(seen, was_approved=seen.item.name in good_names))
             good_names |= {seen.item.name} if row.release else set()
         return rows
 
@@ -215,19 +217,12 @@ def subject_of(row: Row, *, for_message: bool = False) -> str:
     """
     item = row.seen.item
     name = item.tag if 0 < len(item.tag) <= len(item.name) else item.name  # A long name has been shortened.
-    if for_message and not re.fullmatch(
-        r"[\w+-]{1,60}(\.\d[\w+-]{0,40}){0,6}(\.whl|\.tar\.gz|\.crate)?", name
-    ):
+    if for_message and not _PLAIN_NAME.fullmatch(name):
         return f"An item at {row.location}"
-    kind = (
-        "branch"
-        if item.name.startswith("branch ")
-        else "tag"
-        if item.tag
-        else "version"
-        if item.name == item.version
-        else "file"
-    )
+    if item.name.startswith("branch "):
+        kind = "branch"
+    else:
+        kind = "tag" if item.tag else "version" if item.name == item.version else "file"
     return f"The {kind} {quote_untrusted_name(name)} of {row.location}"
 
 
@@ -239,13 +234,9 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     seen, item = row.seen, row.seen.item
     is_available = seen.is_served and not item.is_withdrawn
     if row.status is Status.UNAPPROVED:
-        reason = (
-            "was published and removed before it could be checked"
-            if item.fingerprint == REMOVED
-            else row.reason
-        )
-        suffix = "" if seen.is_served or item.fingerprint == REMOVED else " It is no longer served."
-        return Severity.CRITICAL, f"{reason}.{suffix}"
+        if item.fingerprint == REMOVED:
+            return Severity.CRITICAL, "was published and removed before it could be checked."
+        return Severity.CRITICAL, f"{row.reason}.{'' if seen.is_served else ' It is no longer served.'}"
     # Nobody can install a revoked release's bundle or signatures, so they may stay as a record.
     is_record = row.release and item.note and not item.is_platform_signed
     if row.status is Status.INVALID and is_available and not is_record:
@@ -270,10 +261,9 @@ def _is_newer(other: Row, row: Row) -> bool:
     """
     if other.release is None or row.release is None:
         return row.release is None and (other.release is not None or other.seen.since > row.seen.since)
-    is_later = (
-        other.release.approved_at > row.release.approved_at and other.release.version != row.release.version
-    )
-    return is_later and version_numbers(other.release.version) >= version_numbers(row.release.version)
+    theirs, ours = other.release, row.release
+    is_later = theirs.approved_at > ours.approved_at and theirs.version != ours.version
+    return is_later and version_numbers(theirs.version) >= version_numbers(ours.version)
 
 
 def version_numbers(version: str) -> list[int]:
@@ -294,9 +284,7 @@ def delivery_warnings(judge: Judge, rows: Sequence[Row], *, at: datetime) -> Ite
         has_started = any(receipt.outcome is DeliveryOutcome.STARTED for receipt in receipts)
         if found and not has_started and any(target.name == release.target.name for target in expected):
             yield f"{name} reached {judge.location} without its publisher. Someone else may have credentials."
-        delivered = [
-            receipt.signed_at for receipt in receipts if receipt.outcome is DeliveryOutcome.DELIVERED
-        ]
+        delivered = [own.signed_at for own in receipts if own.outcome is DeliveryOutcome.DELIVERED]
         # The manifests of an image's platforms have no tags.
         is_served = bool(found) if judge.location.kind == "oci" else len(found) == len(release.artifacts)
         if delivered and not is_served and delivered[-1] + MAX_DELIVERY_DELAY < at:

@@ -60,6 +60,10 @@ class Item(Frozen, kw_only=True):
     def key(self) -> tuple[str, str]:
         return self.name, self.fingerprint
 
+    @property
+    def file_name(self) -> str:
+        return self.name.rpartition("/")[2]
+
 
 class Listing(Frozen):
     """The items at one location. If there is an ``error``, the items are those that were read before it."""

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from datetime import datetime
 from pathlib import Path
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -20,6 +20,8 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal_addons.monitor.items import Item, Listing
 from quorumseal_addons.monitor.npm import REMOVED
+
+_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS entries (topic, key, value, PRIMARY KEY (topic, key))"
 
 
 class Sighting(Frozen):
@@ -37,7 +39,7 @@ class Sighting(Frozen):
 Sightings: TypeAlias = dict[tuple[str, str], Sighting]
 
 
-def merge(known: Sightings, listing: Listing, *, is_first: bool, at: datetime) -> Sightings:
+def merge(known: Sightings, listing: Listing, *, at: datetime) -> Sightings:
     """Add a listing to the earlier sightings. An incomplete one says nothing about names that it lacks."""
     listed = {item.name for item in listing.items}
     merged = {
@@ -49,7 +51,7 @@ def merge(known: Sightings, listing: Listing, *, is_first: bool, at: datetime) -
     for item in sorted(listing.items, key=lambda item: not item.is_withdrawn):
         if item.fingerprint == REMOVED and item.name in names:
             continue  # The monitor saw this version before its removal, and judges what it saw then.
-        old = known.get(item.key) or Sighting(item=item, since=at, is_history=is_first)
+        old = known.get(item.key) or Sighting(item=item, since=at, is_history=not known)
         merged[item.key] = replace(
             old,
             item=replace(old.item, is_withdrawn=item.is_withdrawn, url=item.url),
@@ -69,9 +71,7 @@ class Ledger:
     def _open(self) -> Iterator[sqlite3.Connection]:
         try:
             with closing(sqlite3.connect(self._path, timeout=30)) as database, database:
-                database.execute(
-                    "CREATE TABLE IF NOT EXISTS entries (topic, key, value, PRIMARY KEY (topic, key))"
-                )
+                database.execute(_SCHEMA)
                 yield database
         except (sqlite3.Error, msgspec.DecodeError) as error:
             reason = f"The monitor cannot use its ledger, {shell_quote(str(self._path))}: {error}"

@@ -42,10 +42,8 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
             raise
         # No outage looks like this. An uploader can nest metadata so deeply that only npm can still parse it,
         # and hide a version behind it. The item makes this a critical finding that outlasts the version.
-        problem = "its metadata is nested too deeply"
-        yield Item(
-            name="(unknown)", fingerprint=fingerprint_of(problem), version="(unknown)", problem=problem
-        )
+        name, problem = "(unknown)", "its metadata is nested too deeply"
+        yield Item(name=name, fingerprint=fingerprint_of(problem), version=name, problem=problem)
         raise CannotTellError(problem) from None
     yield from versions.values()
     for tag, version in document["dist-tags"].items():
@@ -63,11 +61,10 @@ def _read_version(version: str, manifest: Any, origin: str) -> Item:
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
         # npm ignores the integrity value if the URL looks like a Git repository, and old versions have none.
         is_pinned = dist.get("integrity") and dist["tarball"].startswith(origin)
+        source = None if is_pinned else [dist.get("shasum"), dist["tarball"]]
         return Item(
             name=version,
-            fingerprint=fingerprint_of(
-                metadata, None if is_pinned else [dist.get("shasum"), dist["tarball"]]
-            ),
+            fingerprint=fingerprint_of(metadata, source),
             version=version,
             is_withdrawn=bool(manifest.get("deprecated")),
             # Each dist-tag copies these fields, so large values would let a flood of tags fill the disk.

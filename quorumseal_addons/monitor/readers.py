@@ -98,14 +98,7 @@ def _read_items(location: Location, fetcher: Fetcher) -> Iterator[Item]:
         return _read_image_tags(location, fetcher)
     url = registry_url(location)
     get = partial(fetcher.get_listing, deadline=fetcher.wait_for_turn(urlsplit(url).hostname or ""))
-    readers = {
-        "npm": _read_npm,
-        "pypi": _read_pypi,
-        "crates": _read_crates,
-        "git": _read_git,
-        "github": _read_assets,
-    }
-    return readers[location.kind](location.name, url, get)
+    return _READERS[location.kind](location.name, url, get)
 
 
 def _read_npm(name: str, url: str, get: _Get) -> Iterator[Item]:
@@ -131,10 +124,8 @@ def _read_pypi(name: str, url: str, get: _Get) -> Iterator[Item]:
     accept, page = "application/vnd.pypi.simple.v1+json, text/html;q=0.1", _IndexPage()
     response = get(f"{url}/{re.sub(r'[-_.]+', '-', name).lower()}/", accept)
     if "json" in response.headers.get("content-type", ""):
-        listed = json.loads(response.body)["files"]
-        page.files = [
-            (file["filename"], file["hashes"].get("sha256", ""), file.get("yanked")) for file in listed
-        ]
+        files = json.loads(response.body)["files"]
+        page.files = [(own["filename"], own["hashes"].get("sha256", ""), own.get("yanked")) for own in files]
     else:
         page.feed(response.body.decode(errors="replace"))
     for file_name, sha256, is_yanked in page.files:
@@ -174,14 +165,18 @@ def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
                 sha256, tag = (asset.get("digest") or "").removeprefix("sha256:"), release["tag_name"]
                 # An asset's content cannot change. Replacing it creates an asset with a new ID.
                 fingerprint, download = sha256 or fingerprint_of(asset["id"]), str(asset["url"])
-                yield Item(
-                    name=f"{tag}/{asset['name']}",
-                    fingerprint=fingerprint,
-                    sha256=sha256,
-                    version=tag,
-                    url=download,
-                )
+                path = f"{tag}/{asset['name']}"
+                yield Item(name=path, fingerprint=fingerprint, sha256=sha256, version=tag, url=download)
         pages += [urljoin(page, link) for link in _next_links(response)]
+
+
+_READERS: Final = {
+    "npm": _read_npm,
+    "pypi": _read_pypi,
+    "crates": _read_crates,
+    "git": _read_git,
+    "github": _read_assets,
+}
 
 
 def _next_links(response: HttpResponse) -> list[str]:
@@ -209,9 +204,8 @@ class _MonitoredRepository(Repository):
         """Return a tag's item. An error is returned too, so that one broken tag cannot hide the others."""
         try:
             response = self._call("HEAD", f"manifests/{quote(tag, safe='')}", {"Accept": MANIFEST_TYPES})
-            sha256 = (
-                self._check_status(response, 200).headers["docker-content-digest"].removeprefix("sha256:")
-            )
+            self._check_status(response, 200)
+            sha256 = response.headers["docker-content-digest"].removeprefix("sha256:")
         except Exception as error:
             return error
         return Item(name=tag, fingerprint=sha256, sha256=sha256, version=tag, tag=tag)

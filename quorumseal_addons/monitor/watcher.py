@@ -23,9 +23,10 @@ from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen
 from quorumseal_addons.monitor.advice import draw_finding
-from quorumseal_addons.monitor.check import open_monitor, read_monitor_settings
-from quorumseal_addons.monitor.findings import Finding
+from quorumseal_addons.monitor.check import open_monitor
+from quorumseal_addons.monitor.findings import Finding, cannot_tell
 from quorumseal_addons.monitor.items import fingerprint_of
+from quorumseal_addons.monitor.settings import read_monitor_settings
 from quorumseal_addons.notifications.notification import (
     Channel,
     DeliveryError,
@@ -69,13 +70,10 @@ class Watcher:
 
     def check_once(self) -> None:
         """Run one check, announce what is due, and send the heartbeat if nothing failed."""
-        findings = [Finding(severity=Severity.UNKNOWN, text="The check failed. See the agent's output.")]
+        findings = [cannot_tell("The check failed. See the agent's output.")]
         with reporting(self._host, "monitor", "the check"):
-            findings = [
-                found
-                for found in self._monitor.check(self._host).findings
-                if found.severity is not Severity.FACT
-            ]
+            report = self._monitor.check(self._host)
+            findings = [found for found in report.findings if found.severity is not Severity.FACT]
         at, (state, history) = datetime.now(UTC), self._host.stored_log()
         is_complete = all(finding.severity is not Severity.UNKNOWN for finding in findings)
         self._complete_at = at if is_complete else self._complete_at
@@ -84,43 +82,30 @@ class Watcher:
         self._sent = {key: sent_at for key, sent_at in self._sent.items() if key[1] in current}
         failures = len(self._channels) * len(_KINDS)
         for severity in _KINDS:
+            group = [found for found in findings if found.severity is severity]
+            # A short outage is shown only on the terminal.
+            is_brief = severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
             for name in self._channels:
                 with reporting(self._host, "monitor", f"{severity} notifications by {name}"):
-                    if not (
-                        name and severity is Severity.UNKNOWN and at < self._complete_at + MAX_INCOMPLETE_TIME
-                    ):
-                        self._announce(
-                            name, [found for found in findings if found.severity is severity], state, at
-                        )
+                    if group and not (name and is_brief):
+                        self._announce(name, group, state, at)
                     failures -= 1
         if is_complete and not failures and self._settings.heartbeat:
             try:
                 fetch(self._settings.heartbeat, max_bytes=1 << 16, seconds=10)
             except HttpRequestError as error:
-                raise UserFacingError(
-                    "monitor.heartbeat", f"the heartbeat failed: {error}", "Check its URL."
-                ) from None
+                reason = f"the heartbeat failed: {error}"
+                raise UserFacingError("monitor.heartbeat", reason, "Check its URL.") from None
 
     def _announce(self, name: str, findings: Sequence[Finding], state: LogState, at: datetime) -> None:
         """Announce findings of one severity. Those that affect the exit code are repeated every hour."""
-        if not findings:
-            return
-        is_repeated, ledger = (
-            findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN),
-            self._monitor.ledger,
-        )
+        ledger = self._monitor.ledger
+        is_repeated = findings[0].severity in (Severity.CRITICAL, Severity.UNKNOWN)
         told = {} if is_repeated else ledger.load(f"told {name}")
-        new = [
-            found
-            for found in findings
-            if (name, found) not in self._sent and found.key + found.text not in told
-        ]
-        old = [
-            found
-            for found in findings
-            if is_repeated and self._sent.get((name, found), at) + REPEAT_INTERVAL <= at
-        ]
-        if not (due := new + old):
+        due = [own for own in findings if (name, own) not in self._sent and own.key + own.text not in told]
+        if is_repeated:
+            due += [own for own in findings if self._sent.get((name, own), at) + REPEAT_INTERVAL <= at]
+        if not due:
             return
         channel = self._channels[name]
         failures = _send(channel, due, state, at) if channel else []
@@ -135,12 +120,12 @@ class Watcher:
 
 def _news(state: LogState, history: LogHistory) -> Iterator[Finding]:
     text = f"The monitor follows policy number {len(state.policy.lineage)}."
-    yield Finding(severity=Severity.FACT, text=text, key=state.policy.digest)
+    yield Finding(Severity.FACT, text, key=state.policy.digest)
     for outcome in reversed(revocations_of(state, history)):
         if revocation := outcome.revocation:
             event = "put on hold" if revocation.until else "revoked"
             text = f"The monitor knows that {revocation.product}@{revocation.version} was {event}."
-            yield Finding(severity=Severity.FACT, text=text, key=outcome.commit)
+            yield Finding(Severity.FACT, text, key=outcome.commit)
 
 
 def _send(
@@ -156,14 +141,8 @@ def _send(
     lines += [f"There are {len(findings) - _MAX_LISTED:,} more."] if len(findings) > _MAX_LISTED else []
     subject = f"Registry monitor: {count_text(len(findings), noun)}"
     about = fingerprint_of(organization, str(at), lines)
-    notification = Notification(
-        kind=kind,
-        about=about,
-        at=at,
-        to=everybody(state),
-        subject=subject,
-        paragraphs=(" ".join(lines)[:2500],),
-    )
+    to, paragraphs = everybody(state), (" ".join(lines)[:2500],)
+    notification = Notification(kind=kind, about=about, at=at, to=to, subject=subject, paragraphs=paragraphs)
     groups, failures = list(channel.group(sorted(filter(channel.reaches, notification.to)))), []
     for names in groups:
         message = Message(

@@ -22,8 +22,6 @@ def test_restoring_a_tag_is_no_rollback_if_only_the_version_was_marked_as_bad() 
         restored.key: Sighting(item=restored, since=start),
         hijacked.key: Sighting(item=hijacked, since=start + timedelta(hours=1), is_served=False),
     }
-    rows = Judge(Location.parse("npm:widget"), (), (), shipped).judge_all(
-        sightings, tags_start_requests=False
-    )
+    rows = Judge(Location.parse("npm:widget"), (), (), shipped).judge_all(sightings)
     assert [row.status for row in rows] == [Status.KEPT, Status.INVALID]
     assert [find_problem(row, rows[:1], {restored.name}) for row in rows] == [None, None]
