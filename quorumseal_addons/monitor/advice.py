@@ -24,7 +24,7 @@ def advise(row: Row, judge: Judge, same_name: Sequence[Row]) -> tuple[str, tuple
     """Return the advice and the commands for an item. Each untrusted name is one quoted argument."""
     is_intrusion = row.status is not Status.INVALID
     advice = "If this was not intended, replace every token and notify the registry." if is_intrusion else ""
-    if not row.seen.is_served:
+    if not row.seen.is_served or row.seen.item.is_withdrawn:
         return advice, ()
     step, command = _remedy(row, judge, same_name)
     return f"{advice} {step}".strip(), (" ".join(map(shell_quote, command)),) if command else ()

@@ -41,6 +41,15 @@ class Release(Frozen, kw_only=False):
     def approved_at(self) -> datetime:
         return self.ceremony.chain[-1].entry.at
 
+    def note(self, *, is_platform_signed: bool) -> str:
+        """Return the ``Item.note`` for a file that was verified for this release.
+
+        Only a release key vouches for a platform-signed file, so the note expires when that key is replaced.
+        """
+        keys = self.state.policy.release_keys if is_platform_signed else ()
+        own_keys = (listed.key.id for listed in keys if self.target.product in listed.products)
+        return " ".join((self.ceremony.request.digest, *own_keys))
+
 
 class ReleaseReader:
     """Lists the releases for a target, and avoids reloading the ceremonies that cannot have changed."""

@@ -5,7 +5,6 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +25,7 @@ from quorumseal_addons.monitor.findings import (
     Status,
     cannot_tell,
     delivery_warnings,
+    exposed_versions,
     find_problem,
     subject_of,
 )
@@ -97,8 +97,12 @@ class Monitor:
 
     def _read(self, locations: Collection[str]) -> dict[str, Listing]:
         with ThreadPoolExecutor(_MAX_THREADS) as pool:
-            listings = pool.map(partial(read_location, fetcher=self._fetcher), map(Location.parse, locations))
-            return dict(zip(locations, listings, strict=True))
+            return dict(zip(locations, pool.map(self._read_one, map(Location.parse, locations)), strict=True))
+
+    def _read_one(self, location: Location) -> Listing:
+        known = self.ledger.load_sightings(location.text).values() if location.kind == "oci" else ()
+        oldest_first = sorted(known, key=lambda seen: seen.since)
+        return read_location(location, self._fetcher, [seen.item.name for seen in oldest_first])
 
     def _report(
         self,
@@ -124,7 +128,7 @@ class Monitor:
         """Add a listing to the earlier sightings, download what is needed, judge each item, and save it."""
         location, at = judge.location, datetime.now(UTC)
         known = self.ledger.load_sightings(location.text)
-        sightings = merge(known, listing, at=at)
+        sightings = merge(known, judge.without_ordinary_branches(listing, known), at=at)
         failures = list(hash_items(self._fetcher, judge, sightings))
         failures += verify_companions(self._fetcher, judge, sightings) if location.kind == "github" else ()
         rows = [row for row in judge.judge_all(sightings) if row.status is not Status.IGNORED]
@@ -150,6 +154,11 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
     for row in (row for row in rows if row.is_acceptable or row.is_held):
         by_name[row.seen.item.name].append(row)
     served = {row.seen.item.name for row in rows if row.seen.is_served}
+    for row in exposed_versions(rows) if judge.location.kind == "npm" else ():
+        text = f"{row.reason}, and npm can still select it, because the good version before it is withdrawn."
+        advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
+        message = f"{subject_of(row, for_message=True)} {text}"
+        yield Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)
     # Old findings and a flood of new names must not push a moved tag off a screen or a notification.
     for row in sorted(rows, key=lambda row: row.reason != NOT_APPROVED)[::-1]:
         if problem := find_problem(row, same_name := by_name[row.seen.item.name], served):

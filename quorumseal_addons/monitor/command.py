@@ -13,7 +13,7 @@ from typing import Final
 
 from quorumseal.addon_api.host_interfaces import open_host
 from quorumseal.cli.options import AgentOptions, home_option
-from quorumseal.cli.prompts import YesOption, add_yes_option, is_confirmed
+from quorumseal.cli.prompts import YesOption, add_yes_option, can_ask, is_confirmed
 from quorumseal.errors import ExitCode, FormatError, UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, Label, read_shipped, write_shipped
@@ -62,6 +62,7 @@ class Options(AgentOptions, YesOption):
     shipped: str | None
     token_file: list[str]
     accept: bool
+    label: Label | None
     all: bool
     csv: bool
 
@@ -70,6 +71,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("locations", nargs="*", metavar="LOCATION", help="a location to check (--accept saves it)")
     add("--accept", action="store_true", help="add the unapproved items to shipped.txt")
+    add("--label", type=Label, choices=Label, help="for --accept (default: kept alone, otherwise bad)")
     add("--shipped", metavar="FILE", help="check against this file, without an agent")
     add(
         "--token-file",
@@ -101,13 +103,22 @@ def run(options: Options) -> int:
     own_options = "".join(f" --token-file {shell_quote(text)}" for text in options.token_file)
     if is_alone:
         monitor, report = _check_alone(path, options.locations, token_files)
-        own_options += f" --shipped {shell_quote(path)}" if has_agent or options.shipped else ""
+        # A scheduled command must keep checking this file after its owner has joined an organization.
+        own_options += f" --shipped {shell_quote(path)}"
     else:
         with open_host(options) as host:
             report = (monitor := open_monitor(host, token_files)).check(host)
     again = f"quorumseal monitor{own_options}{home_option(options.typed)}"
     if options.accept:
-        return _accept(report, path, screen, again, is_alone=is_alone, yes=options.yes)
+        # An organization's own releases are approved, so anything else is an incident until somebody objects.
+        label = options.label or (Label.KEPT if is_alone else Label.BAD)
+        propose = f"quorumseal policy edit --shipped {shell_quote(path)}"
+        next_step = (
+            ("Wrote the file. Run this on a schedule:", again)
+            if is_alone
+            else ("Wrote the draft. An administrator proposes it with:", propose)
+        )
+        return _accept(report, path, label, screen, next_step, yes=options.yes)
     critical, unknown = report.having(Severity.CRITICAL), report.having(Severity.UNKNOWN)
     if options.csv:
         table = [_COLUMNS.split(), *(_cells(row).values() for row in report.rows)]
@@ -121,8 +132,8 @@ def run(options: Options) -> int:
         if any(row.status is Status.UNAPPROVED for row in report.rows):
             named = "".join(f" {shell_quote(location)}" for location in options.locations)
             screen.line()
-            accept = f"{again}{named} --accept"
-            screen.command("To acknowledge these items after you have investigated:", accept)
+            screen.command("If these items are legitimate:", f"{again}{named} --accept --label kept")
+            screen.command("To acknowledge them as an incident:", f"{again}{named} --accept --label bad")
     return ExitCode.REFUSED if critical else ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
 
 
@@ -138,7 +149,9 @@ def _check_alone(path: str, added: Sequence[str], token_files: Mapping[str, Path
         raise UserFacingError("usage.arguments", reason, "To see how to start:", command=_HELP)
     for location in map(Location.parse, locations):
         if location.kind not in KINDS or not re.fullmatch(LOCATION, location.text, re.ASCII):
-            reason = f"{shell_quote(location.text)} is not a location"
+            reason = (
+                f"{shell_quote(location.text)} is not a location. A name and its URL need one pair of quotes"
+            )
             raise UserFacingError("usage.arguments", reason, "To list the forms:", command=_HELP)
         # The user chose these addresses, so they may be on a private network.
         with suppress(CannotTellError, UserFacingError):
@@ -195,32 +208,31 @@ def _draw_findings(findings: Sequence[Finding], screen: Screen, *, limit: int) -
         screen.line(f"Add --all to see the other {len(findings) - limit:,}.")
 
 
-def _accept(report: Report, path: str, screen: Screen, again: str, *, is_alone: bool, yes: bool) -> int:
+def _accept(
+    report: Report, path: str, label: Label, screen: Screen, next_step: tuple[str, str], *, yes: bool
+) -> int:
     """Add the unapproved items to the list. In an organization, the result is only a draft."""
     unknown, file = report.having(Severity.UNKNOWN), shell_quote(path)
     if report.shipped is None or (unknown and not report.having(Severity.CRITICAL)):
         screen.say(Severity.UNKNOWN, "Nothing was written, because the check is incomplete.")
         _draw_findings(unknown, screen, limit=MAX_SHOWN)
         return ExitCode.CANNOT_TELL
-    shipped, listed = dict(report.shipped), {location for location, _, _ in report.shipped}
+    shipped = dict(report.shipped)
     new = [row for row in report.rows if row.status is Status.UNAPPROVED]
     screen.say(Severity.FACT, f"{file} needs {count_text(len(new), 'new line')}.")
     for row in new:
-        is_kept = is_alone or (row.seen.is_history and row.location.text not in listed)
-        label = shipped[(row.location.text, *row.seen.item.key)] = Label.KEPT if is_kept else Label.BAD
+        shipped[(row.location.text, *row.seen.item.key)] = label
         screen.item(f"{label:4}", subject_of(row) + " (not served)" * (not row.seen.is_served))
     _draw_findings(unknown, screen, limit=MAX_SHOWN)
     if new:
         screen.line()
-        legend = '"kept" allows an item to be served, and "bad" marks an incident. You can edit these labels.'
-        screen.line(legend)
+        screen.line('"kept" allows an item to be served, and "bad" marks an incident. Use --label to choose.')
+        if not (yes or can_ask()):
+            reason = "Cannot ask for confirmation without a terminal. Nothing was written"
+            raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
         if not (yes or is_confirmed(f"write {file}")):
             next_step = "To write the file, run the command again."
             raise UserFacingError("dialogue.declined", "Canceled. Nothing was written", next_step)
         replace_file(path, write_shipped(shipped))
-        if is_alone:
-            screen.command("Wrote the file. Run this on a schedule:", again)
-        else:
-            propose = f"quorumseal policy edit --shipped {file}"
-            screen.command("Wrote the draft. An administrator proposes it with:", propose)
+        screen.command(*next_step)
     return ExitCode.CANNOT_TELL if unknown else ExitCode.DONE

@@ -26,10 +26,7 @@ from quorumseal.kernel.verifier import Bundle, VerificationInput, verify
 from quorumseal.rules.bundle_builder import bundle_name
 from quorumseal_addons.monitor.approvals import Release
 from quorumseal_addons.monitor.fetcher import MAX_LOCATION_SECONDS, Fetcher
-from quorumseal_addons.monitor.findings import (
-    Judge,
-    Status,
-)
+from quorumseal_addons.monitor.findings import Judge, Status
 from quorumseal_addons.monitor.items import CannotTellError, Item
 from quorumseal_addons.monitor.ledger import Sightings
 from quorumseal_addons.monitor.npm import find_difference, is_other_tarball
@@ -80,7 +77,7 @@ def verify_companions(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> I
         releases = judge.releases_named_by(item)
         # A platform-signed file can be uploaded after its statement, which must then be read again.
         is_due = item.key in pending[item.version] or item.file_name.endswith(COPIES_SUFFIX)
-        if not (releases and _is_companion(item.file_name) and is_due):
+        if not (releases and item.url and _is_companion(item.file_name) and is_due):
             continue
         try:
             data = fetcher.get(item.url, _HEADERS, deadline=deadline, max_bytes=MAX_DOCUMENT_BYTES).body
@@ -89,10 +86,14 @@ def verify_companions(fetcher: Fetcher, judge: Judge, sightings: Sightings) -> I
             yield error
             continue
         for release in releases:
-            proved, note = _open_companion(item.file_name, data, release), release.ceremony.request.digest
+            proved = _open_companion(item.file_name, data, release)
             for key, seen in pending[item.version].items():
                 if (is_signed := proved.get((seen.item.file_name, seen.item.sha256))) is not None:
-                    noted = replace(seen.item, note=note, is_platform_signed=is_signed)
+                    noted = replace(
+                        seen.item,
+                        note=release.note(is_platform_signed=is_signed),
+                        is_platform_signed=is_signed,
+                    )
                     sightings[key] = replace(seen, item=noted)
 
 

@@ -13,7 +13,7 @@ from enum import StrEnum
 from itertools import accumulate
 from typing import Final
 
-from quorumseal.frozen import Frozen, Hidden
+from quorumseal.frozen import Frozen, Hidden, replace
 from quorumseal.governance.shipped_list import Label, ShippedList
 from quorumseal.kernel.entries import Revocation
 from quorumseal.record.severity import Severity
@@ -23,7 +23,7 @@ from quorumseal.rules.release_validity import Validity
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
 from quorumseal.terminal.untrusted_text import quote_untrusted_name
 from quorumseal_addons.monitor.approvals import Release
-from quorumseal_addons.monitor.items import Item, Location
+from quorumseal_addons.monitor.items import Item, Listing, Location
 from quorumseal_addons.monitor.ledger import Sighting, Sightings
 from quorumseal_addons.monitor.npm import REMOVED
 
@@ -147,6 +147,23 @@ class Judge:
         prefixes = (tag, *(tag[: dash.end()] for dash in re.finditer("-", tag)))
         return next((self._by_prefix[prefix] for prefix in prefixes if prefix in self._by_prefix), [])
 
+    def without_ordinary_branches(self, listing: Listing, known: Sightings) -> Listing:
+        """Drop the Git branches that cannot pass as a tag.
+
+        A reference such as ``acme/widget@v1`` accepts a branch as well as a tag. An attacker could therefore
+        delete a tag and push a branch with its name, so former tags count too.
+        """
+        tags = self._listed_names | {name for name, _ in known} | {item.name for item in listing.items}
+        tags |= {f"{prefix}{version}" for version in self._by_version for prefix in ("", "v")}
+        items = (
+            item
+            for item in listing.items
+            if item.tag in tags
+            or re.fullmatch(r"v?\d+(\.\d+)*", item.tag)
+            or not item.name.startswith("branch ")
+        )
+        return replace(listing, items=tuple(items))
+
     def _is_bound(self, item: Item, release: Release) -> bool:
         has_name = item.file_name in release.artifacts[item.sha256]
         if self.location.kind == "npm":
@@ -162,14 +179,20 @@ class Judge:
         same_bytes = self._by_hash.get(item.sha256, [])
         bound = [release for release in same_bytes if self._is_bound(item, release) and not item.problem]
         if item.note:
-            bound += [release for release in self.releases if release.ceremony.request.digest == item.note]
+            bound += [
+                release
+                for release in self.releases
+                if release.note(is_platform_signed=item.is_platform_signed) == item.note
+            ]
 
         def row(status: Status, release: Release | None = None, reason: str = "") -> Row:
             is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
             return Row(self.location, seen, status, release, reason, is_late)
 
-        # A dist-tag of a bad version is bad too. Otherwise, the advice could be to point the tag back to it.
-        if Label.BAD in (label, self._shipped.get((self.location.text, item.version, item.fingerprint))):
+        # Every tag of a bad version is bad too. Otherwise, an attacker could serve it under another tag.
+        versions = {item.version, *(f"{prefix}{own.version}" for own in bound for prefix in ("", "v"))}
+        labels = (self._shipped.get((self.location.text, name, item.fingerprint)) for name in versions)
+        if Label.BAD in (label, *labels):
             return row(Status.INVALID, reason="is listed as bad")
         if item.is_platform_signed and item.sha256 in self._revoked_hashes:
             return row(Status.INVALID, reason="was revoked or is on hold")
@@ -236,7 +259,10 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     if row.status is Status.UNAPPROVED:
         if item.fingerprint == REMOVED:
             return Severity.CRITICAL, "was published and removed before it could be checked."
-        return Severity.CRITICAL, f"{row.reason}.{'' if seen.is_served else ' It is no longer served.'}"
+        return (
+            Severity.CRITICAL,
+            f"{row.reason}.{'' if seen.is_served else ' That content is no longer served.'}",
+        )
     # Nobody can install a revoked release's bundle or signatures, so they may stay as a record.
     is_record = row.release and item.note and not item.is_platform_signed
     if row.status is Status.INVALID and is_available and not is_record:
@@ -251,6 +277,31 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
     if seen.was_available and not (is_available or is_replaced or item.name.startswith("tag ")):
         return Severity.WARNING, f"was {'yanked or deprecated' if seen.is_served else 'removed'}."
     return None
+
+
+def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
+    """Yield the invalid npm versions that a version range would select although they are deprecated.
+
+    npm avoids a deprecated version only if the range has another one. An attacker could deprecate or remove
+    the good version before it, unless a good patch release follows.
+    """
+    versions = (row for row in rows if not row.seen.item.tag and row.seen.item.fingerprint != REMOVED)
+    ordered = sorted((row for row in versions if "-" not in row.seen.item.version), key=_numbers_of)
+    good = (
+        row for row in ordered if row.is_acceptable and row.seen.is_served and not row.seen.item.is_withdrawn
+    )
+    highest_good, previous = {tuple(_numbers_of(row)[:2]): _numbers_of(row) for row in good}, None
+    for row in ordered:
+        if row.is_acceptable:
+            previous = row.seen
+        elif row.status is Status.INVALID and row.seen.is_served and row.seen.item.is_withdrawn:
+            has_lost_previous = previous and (previous.item.is_withdrawn or not previous.is_served)
+            if has_lost_previous and highest_good.get(tuple(_numbers_of(row)[:2]), []) < _numbers_of(row):
+                yield row
+
+
+def _numbers_of(row: Row) -> list[int]:
+    return version_numbers(row.seen.item.version[:_MAX_TAG_CHARS])
 
 
 def _is_newer(other: Row, row: Row) -> bool:

@@ -32,8 +32,6 @@ class Sighting(Frozen):
     is_served: bool = True
     was_available: bool = False
     """Whether the item was ever served without being withdrawn."""
-    is_history: bool = False
-    """Whether the item was already there when the monitor first read the location."""
 
 
 Sightings: TypeAlias = dict[tuple[str, str], Sighting]
@@ -51,7 +49,7 @@ def merge(known: Sightings, listing: Listing, *, at: datetime) -> Sightings:
     for item in sorted(listing.items, key=lambda item: not item.is_withdrawn):
         if item.fingerprint == REMOVED and item.name in names:
             continue  # The monitor saw this version before its removal, and judges what it saw then.
-        old = known.get(item.key) or Sighting(item=item, since=at, is_history=not known)
+        old = known.get(item.key) or Sighting(item=item, since=at)
         merged[item.key] = replace(
             old,
             item=replace(old.item, is_withdrawn=item.is_withdrawn, url=item.url),

@@ -57,11 +57,11 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
 def _read_version(version: str, manifest: Any, origin: str) -> Item:
     try:
         dist = manifest["dist"]
-        metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity")}
+        # npm ignores the digest if the URL looks like a Git repository, so only the registry may be the host.
+        host = "registry" if dist["tarball"].startswith(origin) else dist["tarball"]
+        metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity"), "download host": host}
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
-        # npm ignores the integrity value if the URL looks like a Git repository, and old versions have none.
-        is_pinned = dist.get("integrity") and dist["tarball"].startswith(origin)
-        source = None if is_pinned else [dist.get("shasum"), dist["tarball"]]
+        source = None if dist.get("integrity") else [dist.get("shasum"), dist["tarball"]]
         return Item(
             name=version,
             fingerprint=fingerprint_of(metadata, source),
@@ -131,7 +131,7 @@ def find_difference(item: Item, tarball: bytes) -> str:
     except (tarfile.TarError, EOFError, AttributeError, LookupError, TypeError, ValueError):
         return "its package.json cannot be read"
     # npm accepts any one of several digests, so a second digest would allow a second tarball.
-    expected["digest"] = _integrity_of(tarball)
+    expected |= {"digest": _integrity_of(tarball), "download host": "registry"}
     served = json.loads(item.metadata)
     fields = ", ".join(name for name in expected if fingerprint_of(expected[name]) != served[name])
     return fields and f"the registry's metadata differs from the tarball in: {fields}"

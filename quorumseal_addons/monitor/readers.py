@@ -7,7 +7,7 @@ import os
 import re
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cache, partial
@@ -17,6 +17,7 @@ from urllib.parse import quote, unquote, urljoin, urlsplit
 
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.system.http_client import HttpRequestError, HttpResponse, HttpUrl
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import MANIFEST_TYPES, Allowlist, Repository
@@ -26,8 +27,8 @@ from quorumseal_addons.monitor.npm import read_packument
 
 MAX_ITEMS: Final = 100_000
 _MAX_NAME_CHARS: Final = 300
-_CONTROL: Final = re.compile(r"[\0-\x1f\x7f-\x9f\ud800-\udfff]")
-"""Matches control characters, and lone surrogates, which can be neither printed nor stored."""
+_CONTROL: Final = re.compile(r"[\0-\x1f\x7f\ud800-\udfff]")
+"""Matches what no registry allows in a name. Git allows other control characters, so those are escaped."""
 _DIGEST: Final = re.compile("[0-9a-f]{40,64}")
 _SIGNATURE_TAG: Final = re.compile(r"sha256-[0-9a-f]{64}(\.(sig|att|sbom))?")
 _GIT_REF: Final = re.compile(
@@ -40,11 +41,14 @@ _DEFAULT_REGISTRY_COMMANDS: Final = {
 _Get = Callable[[str, str], HttpResponse]
 
 
-def read_location(location: Location, fetcher: Fetcher) -> Listing:
-    """List a location's items, and keep the ones that were read before any error."""
+def read_location(location: Location, fetcher: Fetcher, known_tags: Sequence[str] = ()) -> Listing:
+    """List a location's items, and keep the ones that were read before any error.
+
+    An image's ``known_tags`` are read first, in their order, because a flood of tags could use up the time.
+    """
     items, error = list[Item](), ""
     try:
-        for item in _read_items(location, fetcher):
+        for item in _read_items(location, fetcher, known_tags):
             if _CONTROL.search(item.name + item.version) or not _DIGEST.fullmatch(item.fingerprint):
                 error = "it lists an item with control characters in its name, or without a SHA-256 digest"
                 continue
@@ -93,9 +97,9 @@ def _default_url(kind: str) -> str:
     return os.environ.get("GITHUB_API_URL", "") if kind == "github" else ""
 
 
-def _read_items(location: Location, fetcher: Fetcher) -> Iterator[Item]:
+def _read_items(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
     if location.kind == "oci":
-        return _read_image_tags(location, fetcher)
+        return _read_image_tags(location, fetcher, known_tags)
     url = registry_url(location)
     get = partial(fetcher.get_listing, deadline=fetcher.wait_for_turn(urlsplit(url).hostname or ""))
     return _READERS[location.kind](location.name, url, get)
@@ -148,11 +152,9 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
     # An annotated tag is followed by its commit, which has the same name with a suffix.
     commits = {(kind, name.removesuffix("^{}")): commit for commit, kind, name in _GIT_REF.findall(text)}
     for (kind, tag), commit in commits.items():
-        # A reference such as "uses: acme/widget@v1" accepts a branch as well as a tag.
-        if kind == "tags" or re.fullmatch(r"v?\d+(\.\d+)*", tag) or ("tags", tag) in commits:
-            sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
-            name = tag if kind == "tags" else f"branch {tag}"
-            yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)
+        sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
+        name = tag if kind == "tags" else f"branch {tag}"
+        yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)
 
 
 def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
@@ -165,6 +167,8 @@ def _read_assets(name: str, url: str, get: _Get) -> Iterator[Item]:
                 sha256, tag = (asset.get("digest") or "").removeprefix("sha256:"), release["tag_name"]
                 # An asset's content cannot change. Replacing it creates an asset with a new ID.
                 fingerprint, download = sha256 or fingerprint_of(asset["id"]), str(asset["url"])
+                # A file that is too large to be a bundle or a signature is judged by its digest alone.
+                download = "" if sha256 and asset.get("size", 0) > MAX_DOCUMENT_BYTES else download
                 path = f"{tag}/{asset['name']}"
                 yield Item(name=path, fingerprint=fingerprint, sha256=sha256, version=tag, url=download)
         pages += [urljoin(page, link) for link in _next_links(response)]
@@ -219,11 +223,11 @@ class _MonitoredRepository(Repository):
         return response
 
 
-def _read_image_tags(location: Location, fetcher: Fetcher) -> Iterator[Item]:
+def _read_image_tags(location: Location, fetcher: Fetcher, known_tags: Sequence[str]) -> Iterator[Item]:
     repository = _MonitoredRepository(location, fetcher)
-    # Short tags such as "latest" and "1.4" go first, because a flood of tags could use up the time.
     listed = repository.list_tags()
-    tags = sorted((tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)), key=len)
+    wanted = {tag for tag in listed if not _SIGNATURE_TAG.fullmatch(tag)}
+    tags = [tag for tag in dict.fromkeys(("latest", *known_tags, *sorted(wanted, key=len))) if tag in wanted]
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(repository.read_tag, tags))
     yield from (result for result in results if isinstance(result, Item))

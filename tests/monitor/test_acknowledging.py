@@ -43,9 +43,9 @@ def push_tag(team: ProcessOrg, git: str, tag: str) -> None:
     shell(team.computer("clone"), script)
 
 
-def propose(team: ProcessOrg) -> CommandResult:
+def propose(team: ProcessOrg, options: str = "") -> CommandResult:
     """Have the auditor draft the list, and alice run the command that the auditor's screen ends with."""
-    drafted = team.run(AUDITOR, "monitor --accept --yes")
+    drafted = team.run(AUDITOR, f"monitor --accept --yes {options}")
     team.copy_to("alice", team.computer(AUDITOR) / "shipped.txt")
     team.run("alice", f"{drafted.out.rpartition('quorumseal ')[2]} --yes")
     return drafted
@@ -59,7 +59,7 @@ def test_only_a_quorum_of_administrators_acknowledges_history_and_an_incident(
     team: ProcessOrg, auditor: Auditor, git: str
 ) -> None:
     auditor.start()
-    assert "kept The tag v0.9" in propose(team).text
+    assert "kept The tag v0.9" in propose(team, "--label kept").text
     team.run("alice", "policy sign --yes", exit_code=None)
     assert texts(auditor, 3) == [f"The tag v0.9 of git:{git} was not approved."]
     assert 'Allow without approval (kept): "v0.9"' in team.sign_proposal("bob").text
@@ -89,7 +89,7 @@ def test_a_coordinator_that_withholds_or_replaces_the_list_cannot_turn_an_incide
 ) -> None:
     """Without the old list, ``--accept`` would draft a list that forgets the incidents in it."""
     push_tag(team, git, "v6.6")
-    team.run(AUDITOR, "monitor --accept --yes")
+    team.run(AUDITOR, "monitor --accept --label kept --yes")
     draft = team.computer(AUDITOR) / "shipped.txt"
     lines = draft.read_text().splitlines(keepends=True)
     signed = "".join(line.replace("kept", "bad") if "v6.6" in line else line for line in lines)

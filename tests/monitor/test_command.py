@@ -31,7 +31,7 @@ def test_a_single_maintainer_needs_two_commands(world: World, kind: str) -> None
     registry = world.add_registry(kind)
     registry.publish("1.0.0")
     accepted = world.run(f"{shlex.quote(registry.location)} --accept --yes", exit_code=0, alone=True)
-    assert accepted.out.endswith("quorumseal monitor\n")
+    assert accepted.out.endswith("quorumseal monitor --shipped shipped.txt\n")
     world.run(exit_code=0, alone=True)
     registry.publish("1.0.1")
     assert "1.0.1" in world.run(exit_code=3, alone=True).out

@@ -38,7 +38,7 @@ def test_an_unapproved_version_stays_a_finding_after_its_removal_until_it_is_lis
     registry.publish("1.0.1")
     world.expect("critical: *1.0.1* was not approved.")
     del registry.builds["1.0.1"]
-    world.expect("critical: *1.0.1* was not approved. It is no longer served.")
+    world.expect("critical: *1.0.1* was not approved. That content is no longer served.")
     world.acknowledge(Label.BAD)
     world.expect()
     registry.publish("1.0.1")
@@ -52,7 +52,7 @@ def test_replaced_bytes_stay_a_finding_after_they_are_restored(world: World, kin
     registry.publish("1.0.0", "malware")
     world.expect("critical: *1.0.0* unapproved content.")
     registry.publish("1.0.0")
-    world.expect("critical: *1.0.0* unapproved content. It is no longer served.")
+    world.expect("critical: *1.0.0* unapproved content. That content is no longer served.")
 
 
 @each_kind
@@ -434,7 +434,7 @@ def test_a_policy_without_readable_targets_makes_the_check_incomplete(world: Wor
     world.run(exit_code=7)
 
 
-def test_accept_drafts_kept_only_for_history_and_a_draft_ends_no_finding(world: World) -> None:
+def test_accept_drafts_bad_and_a_draft_ends_no_finding(world: World) -> None:
     registry = world.start("pypi", "1.0")
     registry.publish("0.9")
     world.check()
@@ -442,7 +442,7 @@ def test_accept_drafts_kept_only_for_history_and_a_draft_ends_no_finding(world: 
     world.run("--accept --yes", exit_code=0)
     draft = read_shipped((world.directory / "shipped.txt").read_bytes())
     assert {name.split("-")[1]: label for (_, name, _), label in draft.items()} == {
-        "0.9": "kept",
+        "0.9": "bad",
         "0.9.1": "bad",
     }
     world.expect("critical: *0.9.1*", "critical: *0.9-*")

@@ -186,6 +186,9 @@ def test_a_platform_signed_file_is_reported_by_the_release_key_even_if_it_is_upl
     assert unapproved(report) == {"v1.0/setup.exe"}
     reported = [row for row in map(_cells, report.rows) if row["reason"] == "reported by the release key"]
     assert [(row["name"], row["release"]) for row in reported] == [("v1.0/widget.exe", "widget@1.0")]
+    # A key that is no longer listed may have been stolen, so its earlier statements no longer count.
+    github.org.change(release_keys=())
+    assert unapproved(github.org.check()) == {"v1.0/setup.exe", "v1.0/widget.exe"}
 
 
 @pytest.mark.parametrize("was_seen_before", [True, False])

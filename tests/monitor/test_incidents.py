@@ -263,7 +263,7 @@ def test_an_npm_version_stays_a_finding_after_the_attacker_removes_it(world: Wor
     assert world.findings_about(subject)
     world.run(f"npm unpublish @acme/widget@{subject.split()[2]}")
     (finding,) = world.findings_about(subject)
-    assert finding["text"].endswith("was not approved. It is no longer served.")
+    assert finding["text"].endswith("was not approved. That content is no longer served.")
 
 
 def test_the_npm_commands_restore_the_tags_and_deprecate_the_version_but_the_finding_stays(
@@ -286,7 +286,7 @@ def test_the_git_and_crane_commands_restore_the_approved_content_but_the_finding
     assert served == world.run(f"crane digest {world.images}/staging:1")
     for subject in subjects:
         endings = {found["text"].partition(" was ")[2] for found in world.findings_about(subject)}
-        assert endings == {"moved to unapproved content. It is no longer served."}
+        assert endings == {"moved to unapproved content. That content is no longer served."}
 
 
 def test_the_git_commands_delete_references_that_no_release_explains(world: World) -> None:

@@ -74,7 +74,9 @@ def test_what_npm_publish_rewrites_is_accepted_but_similar_changes_are_not(tmp_p
     def difference(field: str, **changes: str) -> str:
         changed = deepcopy(document)
         changed["versions"]["1.0.0"][field] |= changes
-        return find_difference(next(read_packument(json.dumps(changed).encode(), "")), path.read_bytes())
+        return find_difference(
+            next(read_packument(json.dumps(changed).encode(), registry.url)), path.read_bytes()
+        )
 
     assert not difference("dependencies")
     for source in (

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that someone with a registry account and one laptop cannot silence or misdirect a finding."""
 
+import json
+
 import pytest
 
-from quorumseal.governance.shipped_list import Label
+from quorumseal.governance.shipped_list import Label, read_shipped
+from quorumseal_addons.monitor.findings import Status
 from quorumseal_addons.monitor.ledger import Ledger, Sightings
 from tests.monitor.fake_world import Page, World
 
@@ -37,7 +40,8 @@ def test_the_attacker_cannot_choose_the_version_to_which_a_tag_is_restored(world
     registry.publish("6.6.6")
     for version in ("1.1.0", "0.9.0", "6.6.6"):
         registry.dist_tags["latest"] = version
-        findings = world.check().findings
+        world.check()
+    findings = world.check().findings
     (command,) = (command for finding in findings for command in finding.commands if "dist-tag" in command)
     assert command.endswith("widget@1.1.0 latest")
 
@@ -60,7 +64,7 @@ def test_deeply_nested_metadata_is_a_finding_that_outlasts_the_version(world: Wo
     registry.break_listing(Page(b'{"versions": {"6.6.6": ' + b"[" * 200_000 + b"]" * 200_000 + b"}}"))
     world.expect("critical: * is nested too deeply.", "unknown: *")
     registry.overrides.clear()
-    world.expect("critical: * is nested too deeply. It is no longer served.")
+    world.expect("critical: * is nested too deeply. That content is no longer served.")
 
 
 def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
@@ -80,3 +84,89 @@ def test_an_unexpected_error_at_one_location_hides_no_finding_at_another(
     world.expect(
         "critical: * of pypi:widget was not approved.", "unknown: Cannot tell what npm:widget serves*"
     )
+
+
+@pytest.mark.parametrize("remedy", ["undeprecate", "remove", "patch"])
+def test_deprecating_the_good_version_exposes_a_deprecated_bad_one(world: World, remedy: str) -> None:
+    registry = world.start("npm", "1.0.0")
+    registry.publish("1.0.1")
+    world.acknowledge(Label.BAD)
+    registry.withdrawn.add("1.0.1")
+    world.expect()
+    registry.withdrawn.add("1.0.0")
+    warning = "warning: The version 1.0.0 * was yanked or deprecated."
+    world.expect("critical: The version 1.0.1 * npm can still select it, *", warning)
+    if remedy == "undeprecate":
+        registry.withdrawn.remove("1.0.0")
+    elif remedy == "remove":
+        del registry.builds["1.0.1"]
+    else:
+        world.ship(registry, "1.0.2")
+    world.expect(*([] if remedy == "undeprecate" else [warning]))
+
+
+@pytest.mark.parametrize("tag", ["stable", "v2.0.0-rc1"])
+def test_a_branch_cannot_take_the_name_of_a_deleted_tag(world: World, tag: str) -> None:
+    registry = world.start("git")
+    world.approve(registry, "2.0.0-rc1")
+    registry.publish(tag, "2.0.0-rc1")
+    registry.publish("refs/heads/main", "development")
+    world.expect()
+    del registry.builds[tag]
+    registry.publish(f"refs/heads/{tag}", "malware")
+    world.expect(f"critical: The branch {tag} * was not approved.", "warning: * was removed.")
+
+
+def test_approved_bytes_at_another_host_are_not_approved(world: World) -> None:
+    registry, other = world.start("npm", "1.0.0"), world.add_registry("npm")
+    registry.metadata["1.0.0"] = {"dist": other._manifest("1.0.0", "1.0.0")["dist"]}
+    world.expect("critical: *1.0.0* differs from the tarball in: download host.")
+
+
+def test_an_approved_image_that_is_listed_as_bad_is_bad_under_every_tag(world: World) -> None:
+    registry = world.start("oci", "1.1.0")
+    world.acknowledge(Label.BAD, Status.APPROVED)
+    registry.builds = {"latest": "1.1.0"}
+    world.expect("critical: The tag latest * is listed as bad, but is still served.")
+
+
+def test_a_bad_tag_for_an_approved_image_does_not_condemn_the_image(world: World) -> None:
+    registry = world.start("oci", "1.1.0")
+    registry.publish("9.9.9", "1.1.0")
+    world.acknowledge(Label.BAD)
+    del registry.builds["9.9.9"]
+    world.expect()
+
+
+@pytest.mark.parametrize("kind", ["git", "github"])
+def test_a_control_character_that_git_allows_does_not_hide_an_item(world: World, kind: str) -> None:
+    world.start(kind, "1.0.0").publish("2\x9b")
+    world.expect("critical: * was not approved.")
+    assert "\x9b" not in world.run(exit_code=3).out
+
+
+def test_known_image_tags_are_read_before_new_ones(world: World) -> None:
+    registry = world.start("oci", "10.0.0")
+    world.expect()
+    for letter in "abcdefghijklmnopqrstuvwxyz":
+        registry.publish(letter, "10.0.0")
+    registry.requests.clear()
+    world.expect()
+    assert "/v2/widget/manifests/10.0.0" in [path for path, _, _ in registry.requests[:14]]
+
+
+def test_a_first_check_does_not_draft_an_incident_as_kept(world: World) -> None:
+    world.start("pypi", "1.0.0").publish("6.6.6")
+    world.run("--accept --yes", exit_code=0)
+    assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.BAD]
+    world.run("--accept --label kept --yes", exit_code=0)
+    assert list(read_shipped((world.directory / "shipped.txt").read_bytes()).values()) == [Label.KEPT]
+
+
+def test_a_companion_file_that_is_too_large_to_download_is_unapproved(world: World) -> None:
+    registry = world.start("github", "1.0.0")
+    (release,) = json.loads(registry.listing().body)
+    forged = {"name": "SHA256SUMS", "digest": f"sha256:{'0' * 64}", "size": 1 << 30}
+    release["assets"].append(release["assets"][0] | forged)
+    registry.break_listing(Page(json.dumps([release]).encode()))
+    world.expect("critical: The file 1.0.0/SHA256SUMS * was not approved.")

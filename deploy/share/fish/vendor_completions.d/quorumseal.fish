@@ -412,6 +412,7 @@ complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l to -rF -d
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l allow-demo -d 'accept a demo release from quorumseal try'
 complete -c quorumseal -n '__quorumseal_after "export approvals *"' -l json -d 'print the result as JSON'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l accept -d 'add the unapproved items to shipped.txt'
+complete -c quorumseal -n '__quorumseal_after "monitor *"' -l label -x -d 'for --accept (default: kept alone, otherwise bad)'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l shipped -rF -d 'check against this file, without an agent'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l token-file -x -d 'read a host'"'"'s token from a file'
 complete -c quorumseal -n '__quorumseal_after "monitor *"' -l all -d 'list every item and its approval'
