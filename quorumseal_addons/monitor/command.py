@@ -231,8 +231,8 @@ def _accept(
             reason = "Cannot ask for confirmation without a terminal. Nothing was written"
             raise UserFacingError("usage.no_terminal", reason, "Run the command in a terminal, or add --yes.")
         if not (yes or is_confirmed(f"write {file}")):
-            next_step = "To write the file, run the command again."
-            raise UserFacingError("dialogue.declined", "Canceled. Nothing was written", next_step)
+            advice = "To write the file, run the command again."
+            raise UserFacingError("dialogue.declined", "Canceled. Nothing was written", advice)
         replace_file(path, write_shipped(shipped))
         screen.command(*next_step)
     return ExitCode.CANNOT_TELL if unknown else ExitCode.DONE
