@@ -155,7 +155,7 @@ def _item_findings(judge: Judge, rows: Sequence[Row]) -> Iterator[Finding]:
         by_name[row.seen.item.name].append(row)
     served = {row.seen.item.name for row in rows if row.seen.is_served}
     for row in exposed_versions(rows) if judge.location.kind == "npm" else ():
-        text = f"{row.reason}, and npm can still select it, because the good version before it is withdrawn."
+        text = f"{row.reason}, and npm can still select it, because the good versions near it are withdrawn."
         advice = "Have the registry remove it, undo the other deprecation, or publish a patch release."
         message = f"{subject_of(row, for_message=True)} {text}"
         yield Finding(Severity.CRITICAL, f"{subject_of(row)} {text}", message=message, advice=advice)

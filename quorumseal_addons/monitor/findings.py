@@ -117,7 +117,15 @@ class Judge:
         self.releases = sorted(releases, key=lambda release: version_numbers(release.version))
         self._revoked_versions = {revocation.version.removeprefix("v") for revocation in revocations}
         self._revoked_hashes = {sha256.hex() for revocation in revocations for sha256 in revocation.artifacts}
-        self._listed_names = {name for listed, name, _ in shipped if listed == location.text}
+        self._listed_names, self._kept_names = set[str](), set[str]()
+        self._bad_names = defaultdict[str, list[str]](list)
+        for (listed, name, fingerprint), label in shipped.items():
+            if listed == location.text:
+                self._listed_names.add(name)
+                if label is Label.KEPT:
+                    self._kept_names.add(name)
+                else:
+                    self._bad_names[fingerprint].append(name)
         self._by_hash = defaultdict[str, list[Release]](list)
         self._by_version = defaultdict[str, list[Release]](list)
         self._by_prefix = defaultdict[str, list[Release]](list)
@@ -151,9 +159,10 @@ class Judge:
         """Drop the Git branches that cannot pass as a tag.
 
         A reference such as ``acme/widget@v1`` accepts a branch as well as a tag. An attacker could therefore
-        delete a tag and push a branch with its name, so former tags count too.
+        delete a tag and push a branch with its name, so former good tags count too.
         """
-        tags = self._listed_names | {name for name, _ in known} | {item.name for item in listing.items}
+        tags = self._kept_names | {item.name for item in listing.items}
+        tags |= {seen.item.name for seen in known.values() if self.has_approved(seen.item.sha256)}
         tags |= {f"{prefix}{version}" for version in self._by_version for prefix in ("", "v")}
         items = (
             item
@@ -172,6 +181,21 @@ class Judge:
             return has_name
         return tag_fits(item.version, release.version) and (has_name or self.location.kind != "github")
 
+    def _is_bad_under_another_name(self, item: Item, bound: Sequence[Release]) -> bool:
+        """Return whether the same version is listed as bad, so that an attacker cannot just tag it again.
+
+        A name that did not fit the release condemns only itself, because an attacker can tag good bytes.
+        """
+        for name in self._bad_names.get(item.fingerprint, ()):
+            tag = name.rpartition("/")[0] if self.location.kind == "github" else name
+            listed = replace(item, name=name, version=tag)
+            is_fitting = re.search(r"\d", tag) and any(
+                self._is_bound(listed, own) for own in bound if item.sha256 in own.artifacts
+            )
+            if is_fitting or name == item.version:
+                return True
+        return False
+
     def _judge(self, seen: Sighting, *, was_approved: bool) -> Row:
         """Return the conclusion about an item. ``was_approved`` refers to earlier items of this name."""
         item = seen.item
@@ -189,10 +213,7 @@ class Judge:
             is_late = bool(bound) and all(seen.since + _CLOCK_TOLERANCE < own.approved_at for own in bound)
             return Row(self.location, seen, status, release, reason, is_late)
 
-        # Every tag of a bad version is bad too. Otherwise, an attacker could serve it under another tag.
-        versions = {item.version, *(f"{prefix}{own.version}" for own in bound for prefix in ("", "v"))}
-        labels = (self._shipped.get((self.location.text, name, item.fingerprint)) for name in versions)
-        if Label.BAD in (label, *labels):
+        if label is Label.BAD or self._is_bad_under_another_name(item, bound):
             return row(Status.INVALID, reason="is listed as bad")
         if item.is_platform_signed and item.sha256 in self._revoked_hashes:
             return row(Status.INVALID, reason="was revoked or is on hold")
@@ -282,22 +303,20 @@ def find_problem(row: Row, same_name: Sequence[Row], served: set[str]) -> tuple[
 def exposed_versions(rows: Sequence[Row]) -> Iterator[Row]:
     """Yield the invalid npm versions that a version range would select although they are deprecated.
 
-    npm avoids a deprecated version only if the range has another one. An attacker could deprecate or remove
-    the good version before it, unless a good patch release follows.
+    A range such as ``^1.0.0`` or ``~1.0.0`` selects its highest version, and avoids a deprecated one only if
+    it has another. An attacker could therefore deprecate or remove the good versions in the range.
     """
-    versions = (row for row in rows if not row.seen.item.tag and row.seen.item.fingerprint != REMOVED)
-    ordered = sorted((row for row in versions if "-" not in row.seen.item.version), key=_numbers_of)
-    good = (
-        row for row in ordered if row.is_acceptable and row.seen.is_served and not row.seen.item.is_withdrawn
-    )
-    highest_good, previous = {tuple(_numbers_of(row)[:2]): _numbers_of(row) for row in good}, None
-    for row in ordered:
-        if row.is_acceptable:
-            previous = row.seen
-        elif row.status is Status.INVALID and row.seen.is_served and row.seen.item.is_withdrawn:
-            has_lost_previous = previous and (previous.item.is_withdrawn or not previous.is_served)
-            if has_lost_previous and highest_good.get(tuple(_numbers_of(row)[:2]), []) < _numbers_of(row):
-                yield row
+    ranges = defaultdict[tuple[int, ...], list[Row]](list)
+    for row in rows:
+        if not row.seen.item.tag and "-" not in row.seen.item.version:
+            for length in (1, 2):
+                ranges[tuple(_numbers_of(row)[:length])].append(row)
+    for in_range in ranges.values():
+        served = (row for row in in_range if row.seen.is_served)
+        chosen = max(served, key=lambda row: (not row.seen.item.is_withdrawn, _numbers_of(row)), default=None)
+        had_good = any((row.is_acceptable or row.is_held) and row is not chosen for row in in_range)
+        if had_good and chosen and chosen.status is Status.INVALID and chosen.seen.item.is_withdrawn:
+            yield chosen
 
 
 def _numbers_of(row: Row) -> list[int]:

@@ -15,8 +15,9 @@ import tarfile
 from base64 import b64encode
 from collections.abc import Iterator
 from typing import Any, Final
-from urllib.parse import urljoin
+from urllib.parse import urljoin, urlsplit
 
+from quorumseal.artifacts.downloads import is_allowed
 from quorumseal.frozen import replace
 from quorumseal_addons.monitor.items import CannotTellError, Item, fingerprint_of
 
@@ -35,8 +36,10 @@ _GITHUB_REPOSITORY: Final = re.compile(
 def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
     """Yield the versions, removed versions, and dist-tags in a package's metadata document."""
     try:
-        document, origin = json.loads(data), urljoin(registry_url, "/")
-        versions = {name: _read_version(name, own, origin) for name, own in document["versions"].items()}
+        document = json.loads(data)
+        versions = {
+            name: _read_version(name, own, registry_url) for name, own in document["versions"].items()
+        }
     except RecursionError:
         if b'"versions"' not in data:
             raise
@@ -54,11 +57,10 @@ def read_packument(data: bytes, registry_url: str) -> Iterator[Item]:
         yield Item(name=version, fingerprint=REMOVED, version=version, is_withdrawn=True)
 
 
-def _read_version(version: str, manifest: Any, origin: str) -> Item:
+def _read_version(version: str, manifest: Any, registry_url: str) -> Item:
     try:
         dist = manifest["dist"]
-        # npm ignores the digest if the URL looks like a Git repository, so only the registry may be the host.
-        host = "registry" if dist["tarball"].startswith(origin) else dist["tarball"]
+        host = "registry" if _is_registry_tarball(dist["tarball"], registry_url) else dist["tarball"]
         metadata = {**_what_installers_use(manifest), "digest": dist.get("integrity"), "download host": host}
         hashes = {name: fingerprint_of(value) for name, value in metadata.items()}
         source = None if dist.get("integrity") else [dist.get("shasum"), dist["tarball"]]
@@ -74,6 +76,15 @@ def _read_version(version: str, manifest: Any, origin: str) -> Item:
     except (AttributeError, LookupError, TypeError, ValueError):  # One version must not hide the others.
         problem = "its metadata cannot be read"
         return Item(name=version, fingerprint=fingerprint_of(manifest), version=version, problem=problem)
+
+
+def _is_registry_tarball(url: str, registry_url: str) -> bool:
+    """Return whether a URL belongs to the registry. npm ignores the digest of a URL that looks like Git.
+
+    GitLab serves Git repositories and tarballs from one host, and only the tarballs have "/-/" in their path.
+    """
+    prefix = urljoin(registry_url, "/") if "/-/" in urlsplit(url).path else registry_url
+    return is_allowed(url, [prefix])
 
 
 def _what_installers_use(manifest: Any) -> dict[str, Any]:

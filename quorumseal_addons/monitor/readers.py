@@ -73,7 +73,10 @@ def _with_plain_name(item: Item) -> Item:
     item = item if item.url.isascii() else replace(item, url=item.url.encode(errors="replace").decode())
     if item.name.isascii() and 0 < len(item.name) <= _MAX_NAME_CHARS:
         return item
-    return replace(item, name=f"{ascii(item.name)[:100]} {fingerprint_of(item.name)}")
+    prefix = "branch " * item.name.startswith("branch ")
+    return replace(
+        item, name=f"{prefix}{ascii(item.name.removeprefix(prefix))[:100]} {fingerprint_of(item.name)}"
+    )
 
 
 def registry_url(location: Location) -> str:
@@ -151,7 +154,8 @@ def _read_git(_name: str, url: str, get: _Get) -> Iterator[Item]:
         raise CannotTellError("the response is not a list of Git references")
     # An annotated tag is followed by its commit, which has the same name with a suffix.
     commits = {(kind, name.removesuffix("^{}")): commit for commit, kind, name in _GIT_REF.findall(text)}
-    for (kind, tag), commit in commits.items():
+    # Tags go first, so that a flood of branches cannot push them past the limit on items.
+    for (kind, tag), commit in sorted(commits.items(), key=lambda pair: pair[0][0] != "tags"):
         sha256 = hashlib.sha256(f"{commit}\n".encode()).hexdigest()
         name = tag if kind == "tags" else f"branch {tag}"
         yield Item(name=name, fingerprint=commit, sha256=sha256, version=tag, tag=tag)

@@ -8,6 +8,7 @@ import pytest
 from quorumseal.governance.shipped_list import Label, read_shipped
 from quorumseal_addons.monitor.findings import Status
 from quorumseal_addons.monitor.ledger import Ledger, Sightings
+from quorumseal_addons.monitor.npm import read_packument
 from tests.monitor.fake_world import Page, World
 
 
@@ -170,3 +171,63 @@ def test_a_companion_file_that_is_too_large_to_download_is_unapproved(world: Wor
     release["assets"].append(release["assets"][0] | forged)
     registry.break_listing(Page(json.dumps([release]).encode()))
     world.expect("critical: The file 1.0.0/SHA256SUMS * was not approved.")
+
+
+def test_holding_the_good_version_does_not_hide_that_a_bad_one_is_selected(world: World) -> None:
+    registry = world.start("npm", "1.0.0")
+    registry.publish("1.0.1")
+    world.acknowledge(Label.BAD)
+    world.approve(registry, "1.0.0", "hold")
+    registry.withdrawn |= {"1.0.0", "1.0.1"}
+    world.expect("critical: The version 1.0.1 * npm can still select it, *")
+
+
+def test_a_deprecated_bad_version_is_exposed_only_if_no_good_patch_follows(world: World) -> None:
+    registry = world.start("npm", "1.0.0", "1.1.2")
+    registry.publish("1.1.1")
+    world.acknowledge(Label.BAD)
+    registry.withdrawn |= {"1.1.1", "1.1.2"}
+    world.expect("warning: *1.1.2*")
+    del registry.builds["1.1.2"]
+    world.expect("critical: The version 1.1.1 * npm can still select it, *", "warning: *1.1.2*")
+
+
+def test_a_flood_of_branches_does_not_hide_a_moved_tag(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal_addons.monitor.readers.MAX_ITEMS", 5)
+    registry = world.start("git", "1.0.0")
+    registry.builds = {f"refs/heads/{letter}": "junk" for letter in "abcdefgh"} | {"1.0.0": "malware"}
+    world.expect("critical: The tag 1.0.0 *", "unknown: *")
+
+
+def test_ordinary_branches_cause_no_finding_even_after_a_bad_tag_had_their_name(world: World) -> None:
+    registry = world.start("git", "1.0.0")
+    registry.publish("main", "malware")
+    world.acknowledge(Label.BAD)
+    del registry.builds["main"]
+    registry.builds |= {"refs/heads/main": "development", "refs/heads/fix/größe": "development"}
+    world.expect()
+
+
+@pytest.mark.parametrize(
+    ("kind", "bad", "new"), [("github", "1.1.0", "v1.1.0"), ("oci", "1.1.0-alpine", "latest")]
+)
+def test_renaming_a_tag_does_not_revive_a_bad_release(world: World, kind: str, bad: str, new: str) -> None:
+    registry = world.start(kind, "1.1.0")
+    registry.builds = {bad: "1.1.0"}
+    world.acknowledge(Label.BAD, Status.APPROVED)
+    listing = registry.listing().body.replace(f'"{bad}"'.encode(), f'"{new}"'.encode())
+    registry.builds = {new: "1.1.0"}
+    registry.break_listing(Page(listing))
+    world.expect(f"critical: *{new}* is listed as bad, but is still served.")
+
+
+@pytest.mark.parametrize("path", ["mallory/evil.git", "mallory/evil#/-/widget.tgz", "npm/../mallory/evil"])
+def test_a_git_repository_on_the_host_of_the_registry_is_not_its_tarball(path: str) -> None:
+    def fingerprint(url: str) -> str:
+        manifest = {"name": "widget", "version": "1.0.0", "dist": {"integrity": "sha512-a", "tarball": url}}
+        document = json.dumps({"versions": {"1.0.0": manifest}}).encode()
+        return next(read_packument(document, "https://git.acme.example/npm")).fingerprint
+
+    honest = fingerprint("https://git.acme.example/npm/widget.tgz")
+    assert fingerprint("https://git.acme.example/projects/1/widget/-/widget.tgz") == honest
+    assert fingerprint(f"https://git.acme.example/{path}") != honest
