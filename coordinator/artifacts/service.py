@@ -33,10 +33,11 @@ from coordinator.artifacts.retention import (
     hashes_of,
     shipped_hashes,
 )
-from coordinator.artifacts.store import ArtifactStore, DirectoryStore
+from coordinator.artifacts.store import ArtifactStore, BucketStore, DirectoryStore
 from coordinator.membership.members import Caller
 from coordinator.process.limits import MIB
 from coordinator.process.threads import Worker
+from coordinator.storage.bucket import Bucket, BucketSettings
 from coordinator.writer.writer import Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
@@ -67,10 +68,12 @@ class ArtifactSettings(Frozen):
     """The quota of each requester. All CI jobs that share a machine signer are one requester."""
     min_free_mib: int = 2 << 10
     keep_days: int = 90
+    bucket: BucketSettings | None = None
+    """The setting ``artifacts`` under ``[s3]``. With it, ``directory`` holds only partial uploads."""
 
     def open_store(self) -> ArtifactStore:
         """Return the store for complete files."""
-        return DirectoryStore(self.directory / "sha256")
+        return BucketStore(Bucket(self.bucket)) if self.bucket else DirectoryStore(self.directory / "sha256")
 
 
 class ArtifactService:

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The interface for storing complete files by their SHA-256 hash, and its implementation for a directory.
+"""The interface for storing complete files by their SHA-256 hash, in a directory or in object storage.
 
 Files are named only by their hashes, so a hostile artifact name never reaches a file system.
 """
 
 import os
+import re
 from pathlib import Path
 from typing import Protocol
 
+from coordinator.storage.bucket import Bucket
 from quorumseal.wire.transport import ArtifactChunk
 
 
@@ -53,3 +55,28 @@ class DirectoryStore:
     def list(self) -> dict[bytes, int]:
         files = self._directory.glob("[0-9a-f]" * 64)
         return {bytes.fromhex(path.name): path.stat().st_size for path in files}
+
+
+class BucketStore:
+    """An ``ArtifactStore`` in object storage, which standby coordinators share."""
+
+    def __init__(self, bucket: Bucket) -> None:
+        self._bucket = bucket
+
+    def put(self, digest: bytes, path: Path) -> None:
+        self._bucket.put(f"sha256/{digest.hex()}", path)
+        path.unlink(missing_ok=True)
+
+    def read(self, digest: bytes, offset: int, length: int) -> ArtifactChunk | None:
+        found = self._bucket.read(f"sha256/{digest.hex()}", offset, length)
+        return None if found is None else ArtifactChunk(size=found[0], data=found[1])
+
+    def delete(self, digest: bytes) -> None:
+        self._bucket.delete(f"sha256/{digest.hex()}")
+
+    def list(self) -> dict[bytes, int]:
+        return {
+            bytes.fromhex(match[1]): size
+            for name, size in self._bucket.list("sha256").items()
+            if (match := re.fullmatch("sha256/([0-9a-f]{64})", name))
+        }

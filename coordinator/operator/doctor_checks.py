@@ -284,9 +284,19 @@ def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[D
             next_step,
         )
     else:
-        sizes = artifacts.open_store().list().values()
+        try:
+            sizes = artifacts.open_store().list().values()
+        except OSError as error:
+            reason, fix = str(error).partition(". ")[::2]
+            yield warning(f"Uploads fail: {reason}", fix)
+            return
         stored = f"{count_text(len(sizes), 'file')} ({sum(sizes) >> 20:,} MiB)"
-        yield passed_check(f"The artifact storage has {stored}, and room for {room:,} MiB more")
+        rest = (
+            f" in s3://{artifacts.bucket.location}"
+            if artifacts.bucket
+            else f", and room for {room:,} MiB more"
+        )
+        yield passed_check(f"The artifact storage has {stored}{rest}")
 
 
 def _nearest_existing(place: Path) -> Path:

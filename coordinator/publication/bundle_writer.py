@@ -19,6 +19,8 @@ from coordinator.log.head import LogHead
 from coordinator.process.threads import Worker
 from coordinator.publication.addon_store import AddOnStore, read_add_on_files
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
+from coordinator.publication.publish_bucket import PublishBucket
+from coordinator.storage.bucket import BucketSettings
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.artifacts.sidecars import write_sidecars
@@ -78,6 +80,10 @@ class PublishDirectory(Frozen, kw_only=False):
         with self._working(name) as directory:
             _write(directory, name, data)
 
+    def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
+        """Make these the only add-on files next to a release's bundle."""
+        write_sidecars(str(self.path), release, files.items())
+
     @contextmanager
     def _working(self, name: str) -> Iterator[int]:
         if Path(name).name != name or name in ("", ".."):
@@ -127,12 +133,16 @@ def _read(directory: int, name: str, max_bytes: int) -> bytes | None:
 class BundleWriter:
     """Publishes bundles, with one thread per directory so that a hung directory does not block the others."""
 
-    def __init__(self, writer: Writer, directories: Sequence[Path]) -> None:
+    def __init__(
+        self, writer: Writer, directories: Sequence[Path], bucket: BucketSettings | None = None
+    ) -> None:
         self._writer = writer
         self._statuses, self.addon_store = StatusSigner(writer), AddOnStore(writer)
         self._deliveries = [
             DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
+        if bucket is not None:
+            self._deliveries.append(DirectorySync(writer, self._statuses, PublishBucket(bucket)))
 
     def start(self) -> None:
         for delivery in self._deliveries:
@@ -194,13 +204,15 @@ class BundleWriter:
 
 
 class DirectorySync:
-    """Keeps one publish directory up to date with the log.
+    """Keeps one publish directory or bucket up to date with the log.
 
     A bookmark file in the directory records the last log position that was published there. A directory that
     is new, emptied, or on a standby's own disk has no bookmark, so it is filled from the start of the log.
     """
 
-    def __init__(self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory) -> None:
+    def __init__(
+        self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory | PublishBucket
+    ) -> None:
         self._writer, self._statuses, self._directory = writer, statuses, directory
         self.worker = Worker(f"publisher to {directory.path}", self._work)
         self.obstacle: UserFacingError | None = None
@@ -225,9 +237,11 @@ class DirectorySync:
             self._moved.wait_for(
                 lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
             )
+        # A bucket is not read here, because a slow one would use up the threads that also serve vetoes.
+        must_read = name and isinstance(self._directory, PublishDirectory)
         with suppress(UserFacingError):
-            if self._reached >= head.state.size and (not name or self._directory.has(name, bundle)):
-                return str(self._directory.path / (name or STATUS_NAME))
+            if self._reached >= head.state.size and (not must_read or self._directory.has(name, bundle)):
+                return f"{self._directory.path}/{name or STATUS_NAME}"
         return None
 
     def sync_add_on_files(self, release: str) -> None:
@@ -235,7 +249,7 @@ class DirectorySync:
         with self._add_on_files_lock:
             with self._writer.storage.reading() as transaction:
                 files = read_add_on_files(transaction, release)
-            write_sidecars(str(self._directory.path), release, files.items())
+            self._directory.replace_sidecars(release, files)
 
     def _work(self) -> float:
         if not self._writer.is_serving:
@@ -258,12 +272,10 @@ class DirectorySync:
         return _IDLE_SECONDS if obstacle is None else 1.0
 
     def _deliver(self) -> int:
-        head, status = self._statuses.find_status()
+        # Write the status file first, because verifiers reject a new bundle with an older status file.
+        head, status = self._publish_status(None)
         if head is None:
             return 0
-        # Write the status file first, because verifiers reject a new bundle with an older status file.
-        if status is not None and not self._directory.has(STATUS_NAME, status):
-            self._directory.replace(STATUS_NAME, status)
         position = self._read_bookmark(head.state.size)
         while position < head.state.size and not self.worker.is_stopping:
             end = min(head.state.size, position + _ENTRIES_PER_READ)
@@ -274,14 +286,21 @@ class DirectorySync:
                     (bundle_name(ceremony), write_bundle(ceremony, transaction)) for ceremony in ceremonies
                 ]
                 bookmark = _bookmark_at(transaction, end)
-            for name, bundle in bundles:
+            for ceremony, (name, bundle) in zip(ceremonies, bundles, strict=True):
+                _, status = self._publish_status(status)  # A revocation must not wait for a long backlog.
                 self._directory.add(name, bundle)
-            for ceremony in ceremonies:
                 self.sync_add_on_files(ceremony.release)
             if bundles or end < head.state.size:
                 self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end
         return position
+
+    def _publish_status(self, published: bytes | None) -> tuple[LogHead | None, bytes | None]:
+        """Write the current status file unless it equals ``published``, and return it with its log head."""
+        head, status = self._statuses.find_status()
+        if status is not None and status != published and not self._directory.has(STATUS_NAME, status):
+            self._directory.replace(STATUS_NAME, status)
+        return head, status
 
     def _read_bookmark(self, size: int) -> int:
         """Return the bookmarked position, or 0 if the bookmark's entry hash does not match this log."""

@@ -11,7 +11,7 @@ import os
 import re
 import socket
 from argparse import ArgumentParser
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 from pathlib import Path
@@ -19,7 +19,8 @@ from typing import Final, TypeVar
 
 from coordinator.artifacts.service import ArtifactSettings
 from coordinator.process.logging_setup import LoggingFormat
-from quorumseal.errors import UserFacingError
+from coordinator.storage.bucket import BucketSettings
+from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import Frozen, Hidden
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.key_loader import SSH_AGENT, read_public_key, resolve_source, unlock_key
@@ -36,6 +37,13 @@ LOOPBACK_BY_WILDCARD: Final = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S10
 _LABEL: Final = r"[A-Za-z0-9_][A-Za-z0-9_-]{0,62}"
 _ADDRESS: Final = re.compile(rf"({_LABEL}(\.{_LABEL}){{0,8}}|\[[0-9A-Fa-f:.]{{2,45}}\]):[0-9]{{1,5}}")
 _MAX_DAYS: Final = 36_500
+_S3_LOCATION: Final = (r"[a-z0-9][a-z0-9.-]+(/[\w-][\w.-]*)*", "BUCKET or BUCKET/PREFIX")
+_S3_FORMATS: Final = {
+    "endpoint": (r"https?://[\w.:\[\]-]+", "https://HOST or https://HOST:PORT"),
+    "region": (r"[\w-]+", "the name of a region"),
+    "artifacts": _S3_LOCATION,
+    "published": _S3_LOCATION,
+}
 DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
 POLICY_FILE: Final = "policy.toml"
@@ -153,6 +161,8 @@ class CoordinatorSettings(Frozen):
     tls_certificate: Path
     tls_key: Path
     publish_to: tuple[Path, ...]
+    s3: Mapping[str, BucketSettings]
+    """The configured locations in object storage, under the keys "artifacts" and "published"."""
     metrics: str | None
     log_format: LoggingFormat
     max_calls: int | None
@@ -205,25 +215,47 @@ def read_settings(directory: DataDirectory) -> CoordinatorSettings:
         reason = f"{shell_quote(str(directory.path))} is not a coordinator's data directory"
         next_step = 'Specify one with --data-dir. To create one, see "quorumseal coordinator init --help".'
         raise UserFacingError("usage.settings", reason, next_step)
+    buckets = _read_buckets(directory.settings_file)
     with reading_settings(directory.settings_file, "artifacts") as fields:
-        fields.require_known(*ArtifactSettings.__struct_fields__)
+        fields.require_known(*{*ArtifactSettings.__struct_fields__} - {"bucket"})
         place = fields.text("directory") if "directory" in fields else "artifacts"
         numbers = {
             name: fields.integer(name, at_most=_MAX_DAYS if name == "keep_days" else MAX_INTEGER)
             for name in fields.names()
             if name != "directory"
         }
-        artifacts = ArtifactSettings(directory=directory.path.absolute() / place, **numbers)
+        artifacts = ArtifactSettings(
+            directory=directory.path.absolute() / place, bucket=buckets.get("artifacts"), **numbers
+        )
     with reading_settings(directory.settings_file) as fields:
-        return _read(fields, directory, artifacts)
+        return _read(fields, directory, artifacts, buckets)
 
 
-def _read(fields: FieldReader, directory: DataDirectory, artifacts: ArtifactSettings) -> CoordinatorSettings:
+def _read_buckets(file: Path) -> dict[str, BucketSettings]:
+    """Return the locations that the ``[s3]`` table sets for "artifacts" and for "published"."""
+    with reading_settings(file, "s3") as fields:
+        fields.require_known(*_S3_FORMATS)
+        given = {name: fields.text(name).rstrip("/") for name in fields.names()}
+        for name, (pattern, expected) in _S3_FORMATS.items():
+            if name in given and not re.fullmatch(pattern, given[name], re.ASCII):
+                # The value is not quoted, because it could be a URL with a password.
+                raise FormatError(f"s3.{name} must be {expected}")
+    server = {name: given.pop(name, "") for name in ("endpoint", "region")}
+    return {name: BucketSettings(location=location, **server) for name, location in given.items()}
+
+
+def _read(
+    fields: FieldReader,
+    directory: DataDirectory,
+    artifacts: ArtifactSettings,
+    buckets: Mapping[str, BucketSettings],
+) -> CoordinatorSettings:
     def path(name: str) -> Path:
         return directory.path.absolute() / fields.text(name)
 
     fields.require_known(
-        "organization", *{*CoordinatorSettings.__struct_fields__} - {"organisation", "artifacts"}
+        "organization",
+        *{*CoordinatorSettings.__struct_fields__} - {"organisation", "artifacts", "s3"},
     )
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or a comma-separated list of addresses")
@@ -242,6 +274,7 @@ def _read(fields: FieldReader, directory: DataDirectory, artifacts: ArtifactSett
         tls_certificate=path("tls_certificate"),
         tls_key=path("tls_key"),
         publish_to=tuple(directory.path.absolute() / target for target in published),
+        s3=buckets,
         metrics=_address(fields, "metrics") if "metrics" in fields else None,
         log_format=fields.choice("log_format", LoggingFormat)
         if "log_format" in fields

@@ -71,7 +71,7 @@ class GrpcOrg(ExitStack):
     """
 
     def __init__(
-        self, database: str, *, founded: bool = True, artifacts: dict[str, int] | None = None, **changes: Any
+        self, database: str, *, founded: bool = True, artifacts: dict[str, Any] | None = None, **changes: Any
     ) -> None:
         super().__init__()
         self.storage = self.enter_context(closing(Storage(database, "acme", create=True)))

@@ -91,3 +91,23 @@ def test_an_invalid_artifacts_setting_is_named(line: str) -> None:
     add_setting(f"[artifacts]\n{line}")
     with pytest.raises(UserFacingError, match=line.split(maxsplit=1)[0]):
         settings()
+
+
+def test_each_kind_of_file_moves_to_object_storage_separately() -> None:
+    assert not set_up().s3
+    add_setting('[s3]\nendpoint = "https://s3.acme.example/"\npublished = "public/acme/"')
+    found = settings().s3["published"]
+    assert (found.location, found.endpoint, found.region) == ("public/acme", "https://s3.acme.example", "")
+    assert settings().artifacts.bucket is None
+
+
+@pytest.mark.parametrize(
+    "line",
+    ['bucket = "a"', 'artifacts = "s3://a"', 'published = "ab/../c"', 'endpoint = "https://a:secret@host"'],
+)
+def test_an_invalid_s3_setting_is_named(line: str) -> None:
+    set_up()
+    add_setting(f"[s3]\n{line}")
+    with pytest.raises(UserFacingError, match=line.split(maxsplit=1)[0]) as raised:
+        settings()
+    assert "secret" not in raised.value.reason

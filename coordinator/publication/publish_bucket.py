@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes published files to object storage, under the same names as in a publish directory."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from hashlib import sha256
+
+from coordinator.storage.bucket import Bucket, BucketSettings
+from quorumseal.addon_registry import SIDECAR_DIRECTORIES
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.proofs.strict_json.values import check_artifact_name
+
+
+class PublishBucket:
+    """A bucket that receives bundles and the status file. Its methods are those of ``PublishDirectory``."""
+
+    def __init__(self, settings: BucketSettings) -> None:
+        self._bucket = Bucket(settings)
+        self.path = self._bucket.url
+
+    def has(self, name: str, data: bytes) -> bool:
+        return self.find(name, len(data)) == data
+
+    def find(self, name: str, max_bytes: int) -> bytes | None:
+        with _reporting_failures():
+            found = self._bucket.read(name, 0, max_bytes + 1)
+        return None if found is None else found[1]
+
+    def add(self, name: str, data: bytes) -> None:
+        found = self.find(name, MAX_DOCUMENT_BYTES)
+        if found is not None and found != data:
+            self.replace(f"replaced-{sha256(found).hexdigest()[:16]}", found)
+        if found != data:
+            self.replace(name, data)
+
+    def replace(self, name: str, data: bytes) -> None:
+        """Write a file and read it back, so that storage that drops or alters a revocation is reported."""
+        with _reporting_failures():
+            self._bucket.put(name, data)
+            if not self.has(name, data):
+                raise OSError(
+                    f"{self.path} returned wrong bytes for {name}. Check the service and its users."
+                )
+
+    def replace_sidecars(self, release: str, files: Mapping[str, bytes]) -> None:
+        # A name may come from a backup that was tampered with, so check it to prevent path traversal.
+        wanted = {f"{release}.{check_artifact_name(path)}": data for path, data in files.items()}
+        with _reporting_failures():
+            for directory in (f"{release}.{kind}" for kind in SIDECAR_DIRECTORIES):
+                for name in self._bucket.list(directory).keys() - wanted.keys():
+                    self._bucket.delete(name)
+                for name in (name for name in wanted if name.startswith(f"{directory}/")):
+                    self.replace(name, wanted[name])
+
+
+@contextmanager
+def _reporting_failures() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        reason, _, fix = str(error).partition(". ")
+        raise UserFacingError("publication.bucket", f"cannot publish: {reason}", fix) from None

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A small client for S3-compatible object storage, built on the optional library ``obstore``.
+
+Every request has a time limit, and only background and transfer threads make requests. Storage that is down
+or slow therefore cannot hold up a veto or a revocation. Callers must not trust the bytes that they read.
+"""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from datetime import timedelta
+from pathlib import Path
+from typing import Any, Final
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+
+REQUEST_TIMEOUT = timedelta(seconds=20)
+_CAUSES: Final = {
+    "Quota|StorageFull|Insufficient Storage": "it is full. Free up space, or raise the bucket's quota",
+    "NoSuchBucket": "the bucket does not exist. Create it, or correct its name under [s3]",
+    r"Forbidden|Unauthorized|169\.254\.169\.254": (
+        "access was denied. Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the bucket's policy"
+    ),
+    "": "it is unreachable, slow, or faulty. Check the service, and endpoint and region under [s3]",
+}
+"""The cause and fix by a pattern in the library's error, whose own text can quote a session token."""
+
+
+class BucketSettings(Frozen):
+    """One location from the ``[s3]`` table of ``coordinator.toml``, as ``BUCKET`` or ``BUCKET/PREFIX``."""
+
+    location: str
+    endpoint: str = ""
+    region: str = ""
+
+
+class Bucket:
+    """The objects at one location. Methods are thread-safe, and raise an ``OSError`` that names the fix."""
+
+    def __init__(self, settings: BucketSettings) -> None:
+        try:
+            from obstore.store import S3Store
+        except ImportError:
+            raise UserFacingError(
+                "usage.settings",
+                "The [s3] settings need the extra s3, which is not installed",
+                "Install it:",
+                command="pipx install --force '.[agent,coordinator,postgresql,s3]'",
+            ) from None
+        self.url = f"s3://{settings.location}"
+        bucket, _, prefix = settings.location.partition("/")
+        given: Any = {name: value for name in ("endpoint", "region") if (value := getattr(settings, name))}
+        self._store = S3Store(
+            bucket,
+            prefix=prefix or None,
+            config=given,
+            client_options={"timeout": REQUEST_TIMEOUT, "allow_http": settings.endpoint.startswith("http:")},
+            retry_config={"max_retries": 2, "retry_timeout": REQUEST_TIMEOUT},
+        )
+
+    def put(self, name: str, content: bytes | Path) -> None:
+        """Write an object atomically. Caches must revalidate it, or they could hide a revocation."""
+        with self._explaining_failures():
+            self._store.put(name, content, attributes={"Cache-Control": "no-cache"}, max_concurrency=4)
+
+    def read(self, name: str, offset: int, length: int) -> tuple[int, bytes] | None:
+        """Return an object's size and up to ``length`` of its bytes, or None if it does not exist."""
+        with self._explaining_failures(), suppress(FileNotFoundError):
+            size = self._store.head(name)["size"]
+            end = min(size, offset + length)
+            return size, bytes(self._store.get_range(name, start=offset, end=end)) if offset < end else b""
+        return None
+
+    def delete(self, name: str) -> None:
+        with self._explaining_failures(), suppress(FileNotFoundError):
+            self._store.delete(name)
+
+    def list(self, directory: str) -> dict[str, int]:
+        """Return the size of every object below ``directory/`` by its full name."""
+        with self._explaining_failures():
+            return {found["path"]: found["size"] for found in self._store.list(directory).collect()}
+
+    @contextmanager
+    def _explaining_failures(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:  # The library raises both its own and built-in exceptions.
+            cause = next(cause for pattern, cause in _CAUSES.items() if re.search(pattern, str(error)))
+            raise OSError(f"{self.url} failed, because {cause}.") from None
