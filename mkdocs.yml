@@ -71,6 +71,7 @@ nav:
   - Run the server:
       - docs/manuals/operator.md
       - docs/how-to/deploy.md
+      - docs/how-to/runbooks.md
       - docs/how-to/artifact-storage.md
       - docs/manuals/upgrading.md
       - docs/manuals/notifications.md

@@ -18,6 +18,7 @@ from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
+from coordinator.server.progress import LOW_FREE_BYTES, find_expiry_warning, nearest_existing
 from coordinator.server.settings import (
     CoordinatorSettings,
     DataDirectory,
@@ -38,7 +39,6 @@ from quorumseal.cli.doctor_results import (
     warning,
 )
 from quorumseal.errors import UserFacingError
-from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.keys.key_loader import SSH_AGENT
 from quorumseal.policy_text.status_size import REVOCATIONS_REFUSED, find_size_warning
 from quorumseal.rules.log_state import LogState
@@ -52,7 +52,6 @@ from quorumseal.wire.transport import PendingPolicyChanges
 _CONNECT_SECONDS: Final = 3
 _CERTIFICATE_NOTICE: Final = timedelta(days=14)
 _MIN_FREE_BYTES: Final = 64 << 20
-_LOW_FREE_BYTES: Final = 1 << 30
 
 
 def examine(directory: Path) -> Iterator[DiagnosticResult]:
@@ -107,6 +106,7 @@ def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[
         f"The coordinator is {'active' if health.is_serving else 'on standby'} at {settings.listen}"
     )
     yield from (result_from_error(settings.directory.complete(error)) for error in health.faults)
+    yield from (warning(found.reason, found.next_step, found.command) for found in health.warnings)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
@@ -234,11 +234,9 @@ def _check_initial_setup(settings: CoordinatorSettings, pending: PendingPolicyCh
 
 def _check_policy_expiry(state: LogState, at: datetime) -> DiagnosticResult:
     """Check the policy's expiry. This only warns, because renewing the policy needs a running coordinator."""
-    expires = state.policy.expires
-    if expires - at > RENEWAL_NOTICE:
-        return passed_check(f"The policy is valid until {day_text(expires)}")
-    says = f"No releases can be approved from {day_text(expires)}, when the policy expires"
-    return warning(says, "To renew the policy, ask an administrator to run", "quorumseal policy edit --renew")
+    if expiry := find_expiry_warning(state, at):
+        return warning(expiry.reason, expiry.next_step, expiry.command)
+    return passed_check(f"The policy is valid until {day_text(state.policy.expires)}")
 
 
 def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
@@ -273,7 +271,7 @@ def _examine_certificate(settings: CoordinatorSettings, at: datetime) -> Iterato
 def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     """Check the artifact storage. Problems are only warnings, because releases work without it."""
     artifacts, name = settings.artifacts, shell_quote(str(settings.artifacts.directory))
-    existing = _nearest_existing(artifacts.directory)
+    existing = nearest_existing(artifacts.directory)
     if not (existing.is_dir() and os.access(existing, os.R_OK | os.W_OK | os.X_OK)):
         next_step = "Make the coordinator's user its owner, or set directory under [artifacts]."
         yield warning(f"Uploads fail, because the coordinator cannot write to {name}", next_step)
@@ -299,18 +297,14 @@ def _examine_artifacts(settings: CoordinatorSettings, _: datetime) -> Iterator[D
         yield passed_check(f"The artifact storage has {stored}{rest}")
 
 
-def _nearest_existing(place: Path) -> Path:
-    return next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
-
-
 def _examine_directories(settings: CoordinatorSettings, _: datetime) -> Iterator[DiagnosticResult]:
     files = filter(None, (file_of(settings.database), settings.high_water_mark))
     for place in dict.fromkeys([*(path.parent for path in files), *settings.publish_to]):
-        existing = _nearest_existing(place)
+        existing = nearest_existing(place)
         name, free = shell_quote(str(place)), shutil.disk_usage(existing).free
         if not (existing.is_dir() and os.access(existing, os.W_OK | os.X_OK)):
             next_step = "Make the coordinator's user the owner of this directory, or configure another one."
             yield failed_check(f"The coordinator cannot write to {name}", next_step)
-        elif free < _LOW_FREE_BYTES:
+        elif free < LOW_FREE_BYTES:
             make_result = warning if free > _MIN_FREE_BYTES else failed_check
             yield make_result(f"Only {free >> 20} MiB of disk space is left in {name}", "Free up some space.")

@@ -57,8 +57,8 @@ _SETTINGS: Final = """\
 {tls_certificate}
 {tls_key}
 
-# To serve Prometheus metrics, uncomment this line:
-# metrics = "127.0.0.1:7444"
+# The address for Prometheus metrics and health checks, which need no authentication.
+{metrics}
 """
 
 
@@ -70,6 +70,7 @@ class DataDirOptions(Frozen):
     database: str | None
     publish_to: str | None
     passphrase_file: str | None
+    metrics: str | None = None
 
 
 class LayoutOptions:
@@ -80,6 +81,7 @@ class LayoutOptions:
     database: str | None
     publish_to: str | None
     passphrase_file: str | None
+    metrics: str | None
 
 
 def add_layout_options(parser: ArgumentParser) -> None:
@@ -93,6 +95,7 @@ def add_layout_options(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--listen", metavar="HOST:PORT", type=_read_listen, help="where to listen (default: --address's port)"
     )
+    parser.add_argument("--metrics", metavar="HOST:PORT", type=_read_listen, help="serve Prometheus metrics")
     parser.add_argument(
         "--database", metavar="URL", type=_read_database, help="postgresql://USER@HOST/NAME (default: SQLite)"
     )
@@ -113,6 +116,7 @@ def read_layout(options: LayoutOptions) -> DataDirOptions:
         database=options.database,
         publish_to=options.publish_to,
         passphrase_file=options.passphrase_file,
+        metrics=options.metrics,
     )
 
 
@@ -198,7 +202,9 @@ def _settings_text(organisation: str, address: str, listen: str, layout: DataDir
     lines = {name: setting_line(name, value) for name, value in values.items()}
     locked = layout.passphrase_file and str(Path(layout.passphrase_file).absolute())
     return _SETTINGS.format(
-        **lines, passphrase_file=f"{setting_line('passphrase_file', locked)}\n" if locked else ""
+        metrics=setting_line("metrics", layout.metrics) if layout.metrics else '# metrics = "127.0.0.1:7444"',
+        **lines,
+        passphrase_file=f"{setting_line('passphrase_file', locked)}\n" if locked else "",
     )
 
 

@@ -187,7 +187,7 @@ def _choose_settings(
     directory: DataDirectory, layout: DataDirOptions, organisation: str
 ) -> CoordinatorSettings:
     settings = read_settings(directory)
-    if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
+    if layout.address or layout.listen or layout.metrics or layout.publish_to or layout.passphrase_file:
         file = shell_quote(str(directory.settings_file))
         reason = f"{file} already exists, so --database is the only setting that this command can change"
         next_step = "Edit the settings file, or specify a new directory with --data-dir."

@@ -25,6 +25,7 @@ from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from coordinator.process.metrics import COUNTED
+from coordinator.server.progress import Progress
 from coordinator.server.settings import (
     LOOPBACK_BY_WILDCARD,
     CoordinatorSettings,
@@ -39,6 +40,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules.log_state import LogState
+from quorumseal.rules.size_limits import MAX_STATUS_BYTES
 from quorumseal.system.files import read_bytes, replace_file
 
 _ADDRESS_FILE: Final = "health-address"
@@ -55,7 +57,7 @@ class Health(Frozen):
     faults: tuple[UserFacingError, ...]
     """The errors that currently prevent writing or publishing."""
     warnings: tuple[UserFacingError, ...] = ()
-    """What needs attention before it becomes a fault. ``doctor`` finds these in the database instead."""
+    """What needs attention, although the coordinator itself works and must stay reachable."""
 
 
 class MonitoringServer:
@@ -70,10 +72,11 @@ class MonitoringServer:
             timeout = _MAX_SECONDS
 
             def do_GET(self) -> None:
-                if self.path == "/health":
+                if self.path in ("/health", "/health?strict"):
                     now = health()
                     # A failing add-on does not stop releases or revocations, so it must not raise the alarm.
                     is_unhealthy = any(error.code != ADD_ON_FAILED for error in now.faults)
+                    is_unhealthy |= self.path != "/health" and bool(now.faults or now.warnings)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_unhealthy else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
                 elif self.path == "/ready":  # Load balancers use this to avoid routing to a standby.
@@ -157,16 +160,16 @@ def _write_health(health: Health, settings: CoordinatorSettings) -> bytes:
 def _read_health(data: bytes, settings: CoordinatorSettings) -> Health:
     fields = FieldReader(json.loads(data))
     fields.require_constant("listen", settings.listen)
-    faults = (
-        UserFacingError(
-            reader.text("code"),
-            reader.text("reason"),
-            reader.text("next_step"),
-            command=reader.text("command"),
+    faults, warnings = (
+        tuple(
+            UserFacingError(
+                item.text("code"), item.text("reason"), item.text("next_step"), command=item.text("command")
+            )
+            for item in fields.objects(name)
         )
-        for reader in fields.objects("faults")
+        for name in ("faults", "warnings")
     )
-    return Health(is_serving=fields.flag("serving"), faults=tuple(faults))
+    return Health(is_serving=fields.flag("serving"), faults=faults, warnings=warnings)
 
 
 class MetricsSnapshot(Frozen):
@@ -174,6 +177,7 @@ class MetricsSnapshot(Frozen):
 
     health: Health
     state: LogState | None
+    progress: Progress
     oldest_write_seconds: float
     calls_in_progress: int
     certificate_expires: datetime
@@ -196,10 +200,14 @@ class Metrics(Collector):
         now = self._read()
         for name, about, value in _gauges(now):
             yield GaugeMetricFamily(f"quorumseal_{name}", about, value)
-        faults = GaugeMetricFamily("quorumseal_fault", "1 for each current error, by code.", labels=["code"])
-        for code in sorted({error.code for error in now.health.faults}):
-            faults.add_metric([code], 1)
-        yield faults
+        for name, errors in (
+            ("quorumseal_fault", now.health.faults),
+            ("quorumseal_warning", now.health.warnings),
+        ):
+            family = GaugeMetricFamily(name, "1 for each current problem, by code.", labels=["code"])
+            for code in sorted({error.code for error in errors}):
+                family.add_metric([code], 1)
+            yield family
 
 
 def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
@@ -214,6 +222,9 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     yield "policy_expiry_timestamp_seconds", "Unix time at which the policy expires.", expires
     yield "log_entries", "Total entries in all of the organization's logs. This never decreases.", state.size
     yield "status_file_bytes", "Upper bound on the size of the status file, in bytes.", state.status_bytes
+    room = max(0, MAX_STATUS_BYTES[Action.RELEASE] - state.status_bytes)
+    yield "status_room_bytes", "How much the status file can grow before releases are refused.", room
+    yield from now.progress.gauges
     yield "open_requests", "Number of requests that are not yet decided.", len(state.open_ceremonies)
     actions = [ceremony.request.action for ceremony in state.open_ceremonies.values()]
     yield "open_break_glass", "Number of open break-glass requests.", actions.count(Action.BREAK_GLASS)

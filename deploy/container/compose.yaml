@@ -35,6 +35,7 @@ services:
       - --url=https://${HOST:?Set HOST in .env}
       - --publish-to=/published
       - --dashboard=0.0.0.0:7446
+      - --metrics=0.0.0.0:7444 # Only containers on this project's network can reach this port.
     logging:
       driver: none # The output contains the invitations.
 

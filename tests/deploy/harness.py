@@ -49,6 +49,7 @@ class Deployment:
         """Return the ``quorumseal`` arguments that ``docker compose run init ARGUMENTS`` would run."""
         line = shlex.join(SERVICES["init"]["entrypoint"][1:]).replace("${HOST:?Set HOST in .env}", self.host)
         line = line.replace("/published", str(self.published)).replace("0.0.0.0:7446", self.dashboard)
+        line = line.replace("0.0.0.0:7444", "127.0.0.1:0")
         return f"{line} {arguments} --address {self.team.address}"
 
     @contextmanager

@@ -19,7 +19,11 @@ MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
 def test_the_manual_names_every_setting_and_every_metric() -> None:
     keys = [name.replace("organisation", "organization") for name in CoordinatorSettings.__struct_fields__]
     assert [key for key in keys if f"`{key}`" not in MANUAL] == ["directory"]
-    paths = ("coordinator/process/metrics.py", "coordinator/server/monitoring_server.py")
+    paths = (
+        "coordinator/process/metrics.py",
+        "coordinator/server/monitoring_server.py",
+        "coordinator/server/progress.py",
+    )
     sources = "".join((ROOT / path).read_text() for path in paths)
     made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
     assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}

@@ -90,7 +90,8 @@ class OldOrg:
     def health(self) -> tuple[int, list[Any]]:
         """Return the HTTP status of the health check, and the codes of its warnings."""
         status, body = self.get("/health")
-        return status, [warning["code"] for warning in json.loads(body)["warnings"]]
+        codes = [warning["code"] for warning in json.loads(body)["warnings"]]
+        return status, [code for code in codes if not code.endswith("_room")]  # These depend on the disk.
 
     def revoke(self, version: str) -> None:
         self.team.run("alice", f"revoke widget@{version} --reason Broken --yes")

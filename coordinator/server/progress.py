@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures whether releases are completing, and how much room is left for more.
+
+``ProgressMonitor.measure`` decides what deserves a warning. ``/health`` lists these warnings, ``doctor``
+reads them there, and the Prometheus alerts fire on their codes, so all three use the same thresholds.
+
+None of the warnings is a fault. If a load balancer dropped a coordinator that lacks a witness, then that
+witness could not reach it, and neither could a veto.
+"""
+
+import os
+import shutil
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime, timedelta
+from pathlib import Path
+from statistics import median
+from typing import Final
+
+from coordinator.process.threads import Worker
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.engines import file_of
+from coordinator.writer.writer import Writer
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
+from quorumseal.rules.log_state import LogState, find_witnessed_status
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.receipts import MAX_REQUEST_AGE
+from quorumseal.terminal.times import day_text
+
+LOW_FREE_BYTES: Final = 1 << 30
+_INTERVAL_SECONDS: Final = 15.0
+_MAX_WAIT: Final = timedelta(hours=1)
+_MAX_STATUS_AGE: Final = timedelta(days=7)
+_MAX_APPROVAL_TIME: Final = timedelta(days=2)
+_MAX_COMMITS: Final = 1000
+"""The most commits that one measurement reads, which covers 30 days at the supported rate."""
+_INTENDED: Final = (DeliveryReason.MANUAL, DeliveryReason.HELD, DeliveryReason.DEMO)
+_COSIGN: Final = "Ask the witnesses to run:", "quorumseal agent run --once"
+
+
+class Progress(Frozen):
+    """The result of one measurement."""
+
+    gauges: tuple[tuple[str, str, float], ...] = ()
+    """The name, description, and value of each Prometheus gauge."""
+    warnings: tuple[UserFacingError, ...] = ()
+
+
+def find_expiry_warning(state: LogState, at: datetime) -> UserFacingError | None:
+    """Return a warning if the policy has expired or will expire soon."""
+    if state.policy.expires - at > RENEWAL_NOTICE:
+        return None
+    reason = f"No releases can be approved from {day_text(state.policy.expires)}, when the policy expires"
+    next_step = "To renew the policy, ask an administrator to run:"
+    return UserFacingError("health.policy", reason, next_step, command="quorumseal policy edit --renew")
+
+
+def nearest_existing(place: Path) -> Path:
+    """Return the path itself if it exists, and otherwise its closest ancestor that exists."""
+    return next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+
+
+class ProgressMonitor:
+    """Measures in a background thread, so that a scrape or a health check never waits for the database.
+
+    Each commit is read once. After that, only the releases that still await a delivery are read again.
+    """
+
+    def __init__(self, writer: Writer, settings: CoordinatorSettings) -> None:
+        self._writer, self._settings = writer, settings
+        self.latest, self.worker = Progress(), Worker("progress monitor", self._work)
+        self._position, self._awaited = 0, set[str]()
+        self._approval_seconds = deque[float](maxlen=20)
+
+    def _work(self) -> float:
+        if not self._writer.is_serving or (head := self._writer.head) is None:
+            self.latest = Progress()
+            return 1.0
+        # The writer reports a database outage as a fault. The last measurement stays in place meanwhile.
+        with suppress(QuorumsealError), self._writer.storage.reading(head.state.size) as transaction:
+            self.latest = self.measure(head.state, transaction, self._writer.clock.now())
+        return _INTERVAL_SECONDS
+
+    def measure(self, state: LogState, history: LogHistory, at: datetime) -> Progress:
+        """Return the gauges and the warnings for a state of the log."""
+        self._read_new_commits(state, history, at)
+        found = [*self._examine_releases(state, history, at), *self._examine_disks()]
+        warnings = (item for item in (*found, find_expiry_warning(state, at)) if isinstance(item, Exception))
+        return Progress(
+            gauges=tuple(item for item in found if isinstance(item, tuple)), warnings=(*warnings,)
+        )
+
+    def _read_new_commits(self, state: LogState, history: LogHistory, at: datetime) -> None:
+        if state.size < self._position:  # The database was rolled back.
+            self._position, self._awaited = 0, set()
+        for commit in history.find(index_keys.COMMITS, newest=min(state.size - self._position, _MAX_COMMITS)):
+            if commit.position >= self._position and at - commit.entry.at < MAX_REQUEST_AGE:
+                ceremony = load_ceremony(history, commit.entry.ceremony or "")
+                if ceremony.request.action.releases:
+                    request, last_decision = ceremony.chain[0].entry, ceremony.chain[-2].entry
+                    self._approval_seconds.append((last_decision.at - request.at).total_seconds())
+                    self._awaited.add(ceremony.request.digest)
+        self._position = state.size
+
+    def _find_undelivered(self, state: LogState, history: LogHistory, at: datetime) -> dict[str, datetime]:
+        """Return the approval time of each release that a publisher should have delivered, but has not."""
+        undelivered = {}
+        for digest in [*self._awaited]:
+            ceremony = load_ceremony(history, digest)
+            deliveries = deliveries_of(ceremony, state, history, at=at)
+            ended = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN)
+            reasons = {delivery.reason for delivery in deliveries if delivery.state not in ended}
+            if not reasons or at > ceremony.request.signed_at + MAX_REQUEST_AGE:
+                self._awaited.remove(digest)
+            elif reasons.difference(_INTENDED):
+                undelivered[ceremony.release] = ceremony.chain[-1].entry.at
+        return undelivered
+
+    def _examine_releases(
+        self, state: LogState, history: LogHistory, at: datetime
+    ) -> Iterator[tuple[str, str, float] | UserFacingError]:
+        waiting = [commit.position for commit in state.cosignatures.commits if at < commit.until]
+        since = (
+            history.find(index_keys.COMMITS, newest=1, before=waiting[0] + 1)[0].entry.at if waiting else at
+        )
+        seconds = (at - since).total_seconds()
+        yield "oldest_unwitnessed_seconds", "Age of the oldest approved request without a bundle.", seconds
+        if at - since > _MAX_WAIT:
+            reason = (
+                "An approved request has no bundle after an hour, because it lacks a witness's cosignature"
+            )
+            yield UserFacingError("health.no_bundle", reason, _COSIGN[0], command=_COSIGN[1])
+
+        cosigned = (find_witnessed_status(state, history) or history.find(index_keys.LOGS)[-1]).entry.at
+        about = "Unix time of the newest status entry that enough witnesses have cosigned."
+        yield "cosigned_timestamp_seconds", about, cosigned.timestamp()
+        if at - cosigned > _MAX_STATUS_AGE:
+            reason = f"The status file is aging, because witnesses last cosigned it on {day_text(cosigned)}"
+            yield UserFacingError("health.no_cosignature", reason, _COSIGN[0], command=_COSIGN[1])
+
+        undelivered = self._find_undelivered(state, history, at)
+        yield "undelivered_releases", "Number of releases that are waiting for a publisher.", len(undelivered)
+        if any(at - approved > _MAX_WAIT for approved in undelivered.values()):
+            # The health check is unauthenticated, so it does not name the release.
+            reason = "A release that was approved more than an hour ago has not been delivered"
+            next_step = "To find the release, ask a member to run:"
+            yield UserFacingError("health.undelivered", reason, next_step, command="quorumseal list")
+
+        seconds = median(self._approval_seconds or [0])
+        yield "approval_seconds", "Median time from request to approval of the last 20 releases.", seconds
+        if seconds > _MAX_APPROVAL_TIME.total_seconds():
+            reason = "Recent releases typically waited more than two days for their approvals"
+            yield UserFacingError("health.slow_approvals", reason, "Check that approvers get notifications.")
+
+    def _examine_disks(self) -> Iterator[tuple[str, str, float] | UserFacingError]:
+        artifacts = self._settings.artifacts
+        room = shutil.disk_usage(nearest_existing(artifacts.directory)).free - (artifacts.min_free_mib << 20)
+        yield "artifact_room_bytes", "Disk space that is left for uploads.", max(0, room)
+        if room < LOW_FREE_BYTES:
+            reason = f"The artifact storage has room for only {max(0, room) >> 20} MiB more"
+            next_step = "Free up some space, or change directory or keep_days under [artifacts]."
+            yield UserFacingError("health.artifact_room", reason, next_step)
+        if database := file_of(self._settings.database):
+            room = shutil.disk_usage(nearest_existing(database)).free
+            yield "log_room_bytes", "Free space on the disk of the SQLite database.", room
+            if room < LOW_FREE_BYTES:
+                reason = f"The database's disk has room for only {room >> 20} MiB more"
+                yield UserFacingError("health.log_room", reason, "Free up some space.")

@@ -1,0 +1,213 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Causes each problem that the coordinator warns about, and checks its gauge and its warning."""
+
+import json
+import shutil
+import subprocess
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from datetime import UTC, datetime, timedelta
+from http.client import HTTPConnection
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from coordinator.server.coordinator import running
+from coordinator.server.progress import ProgressMonitor
+from quorumseal.frozen import replace
+from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
+from quorumseal.rules.log_store import StoredEntry
+from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from tests.coordinator.server.test_coordinator import get
+from tests.deploy.test_alerts import ALERTS, WARNINGS
+from tests.harness.agents import write_key
+from tests.harness.database_org import eventually
+from tests.harness.documents import DAY, MINUTE
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    copy_log,
+    mark_database_as_unmoved,
+    run_operator_command,
+    set_up,
+    set_up_with_log,
+    settings,
+)
+from tests.harness.process_org import free_address
+from tests.rules.delivery_helpers import SIGNERS, SITE, notes_with
+
+HOUR = timedelta(hours=1)
+
+
+@pytest.fixture(autouse=True)
+def disk(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    """Report 100 GiB of free space, so that the tests do not depend on this computer's disk."""
+    usage = Mock(free=100 << 30)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    return usage
+
+
+@pytest.fixture
+def monitor() -> ProgressMonitor:
+    return ProgressMonitor(Mock(), set_up())
+
+
+def measure(monitor: ProgressMonitor, org: InMemoryOrg) -> tuple[dict[str, float], list[str]]:
+    found = monitor.measure(org.state, org.store, org.now)
+    return {name: value for name, _, value in found.gauges}, [warning.code for warning in found.warnings]
+
+
+def test_an_ordinary_day_has_no_warnings_and_old_releases_are_not_read_again(
+    monitor: ProgressMonitor,
+) -> None:
+    org = InMemoryOrg()
+    for number in range(30):
+        org.release(f"1.{number}")
+        org.wait(45 * MINUTE)
+        assert measure(monitor, org)[1] == []
+    read: list[StoredEntry] = []
+
+    def find(label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[StoredEntry]:
+        read.extend(found := org.store.find(label, newest=newest, before=before))
+        return found
+
+    monitor.measure(org.state, Mock(find=find), org.now)
+    assert len(read) == 1
+
+
+def test_a_release_without_a_witness_warns_after_an_hour_until_it_is_cosigned(
+    monitor: ProgressMonitor,
+) -> None:
+    org = InMemoryOrg()
+    org.release(witness="")
+    org.wait(HOUR)
+    assert measure(monitor, org)[1] == []
+    org.release("2.0", witness="")
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["oldest_unwitnessed_seconds"] > 3600, warnings) == (True, ["health.no_bundle"])
+    org.cosign_checkpoint()
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["oldest_unwitnessed_seconds"], warnings) == (0, [])
+
+
+@pytest.mark.parametrize("witness", ["alice", ""])
+def test_a_week_without_a_cosignature_warns(monitor: ProgressMonitor, witness: str) -> None:
+    org = InMemoryOrg()
+    org.cosign_checkpoint(witness)
+    org.wait(8 * DAY)
+    assert measure(monitor, org)[1] == ["health.no_cosignature"]
+    org.cosign_checkpoint()
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["cosigned_timestamp_seconds"], warnings) == (org.now.timestamp(), [])
+
+
+def test_an_undelivered_release_warns_until_its_receipt_arrives(monitor: ProgressMonitor) -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(SITE))
+    request = org.release()
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["undelivered_releases"], warnings) == (1, [])
+    org.wait(HOUR + MINUTE)
+    assert measure(monitor, org)[1] == ["health.undelivered"]
+    org.declare(Receipt, "deployer", request=request.digest, target="site", outcome=DeliveryOutcome.DELIVERED)
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["undelivered_releases"], warnings) == (0, [])
+
+
+def test_a_manual_target_may_wait(monitor: ProgressMonitor) -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(replace(SITE, manual=True)))
+    org.release()
+    org.wait(DAY)
+    assert measure(monitor, org)[1] == []
+
+
+def test_slow_approvals_warn(monitor: ProgressMonitor) -> None:
+    org = InMemoryOrg()
+    request = org.submit_request()
+    org.wait(60 * HOUR)
+    org.approve(request)
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["approval_seconds"] // 3600, warnings) == (60, ["health.slow_approvals"])
+
+
+def test_a_policy_warns_60_days_before_it_expires(monitor: ProgressMonitor) -> None:
+    org = InMemoryOrg()
+    org.wait(304 * DAY)
+    assert "health.policy" not in measure(monitor, org)[1]
+    org.wait(DAY)
+    assert "health.policy" in measure(monitor, org)[1]
+
+
+def test_a_filling_disk_warns_before_uploads_or_writes_stop(monitor: ProgressMonitor, disk: Mock) -> None:
+    org, disk.free = InMemoryOrg(), 2560 << 20
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["artifact_room_bytes"], warnings) == (512 << 20, ["health.artifact_room"])
+    disk.free = 512 << 20
+    gauges, warnings = measure(monitor, org)
+    assert (gauges["log_room_bytes"], warnings) == (512 << 20, ["health.artifact_room", "health.log_room"])
+
+
+@pytest.mark.slow
+def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_stays_ready() -> None:
+    org = set_up_with_log("--metrics 127.0.0.1:0")
+    org.release("2.0", witness="")
+    run_operator_command(f"coordinator restore {copy_log(org, 'second.transfer')}")
+    mark_database_as_unmoved(settings().database)
+    with running(settings()) as coordinator:
+        (warning,) = eventually(lambda: coordinator.health().warnings)
+        assert 'quorumseal_warning{code="health.no_bundle"} 1.0' in get(coordinator, "/metrics")[1]
+        assert json.loads(get(coordinator, "/health")[1])["warnings"][0]["reason"] == warning.reason
+        assert warning.reason in run_operator_command("doctor").text
+        assert [get(coordinator, path)[0] for path in ("/ready", "/health", "/health?strict")] == [
+            200,
+            200,
+            503,
+        ]
+
+
+@pytest.mark.deep
+def test_a_real_prometheus_fires_the_alerts_of_a_neglected_organization(disk: Mock, tmp_path: Path) -> None:
+    """The disk's free space is simulated, and the rules' ``for`` delays are removed to save time."""
+    if shutil.which("prometheus") is None:
+        pytest.skip("no alert is fired, for lack of prometheus")
+    now = truncate_to_milliseconds(datetime.now(UTC))
+    org = InMemoryOrg(at=now - 9 * DAY, expires=now + 30 * DAY, signers=SIGNERS, notes=notes_with(SITE))
+    org.cosign_checkpoint()
+    org.wait(6 * DAY)
+    request = org.submit_request()
+    org.wait(60 * HOUR)
+    org.approve(request)
+    set_up("--metrics 127.0.0.1:0")
+    (DIRECTORY / "log.key").unlink()
+    write_key(DIRECTORY / "log.key", "log")
+    run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}")
+    mark_database_as_unmoved(settings().database)
+    disk.free, address = 512 << 20, free_address()
+
+    def firing() -> set[str]:
+        with suppress(OSError, ValueError), closing(HTTPConnection(address)) as connection:
+            connection.request("GET", "/api/v1/alerts")
+            return {
+                alert["labels"]["alertname"]
+                for alert in json.load(connection.getresponse())["data"]["alerts"]
+            }
+        return set()
+
+    rules = [{key: value for key, value in rule.items() if key != "for"} for rule in ALERTS.values()]
+    (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "all", "rules": rules}]}))
+    expected = {f"Quorumseal{name}" for name in WARNINGS.keys() - {"StatusFileLarge"}}
+    with running(settings()) as coordinator:
+        config = {
+            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+            "rule_files": ["rules.yml"],
+            "scrape_configs": [
+                {"job_name": "quorumseal", "static_configs": [{"targets": [coordinator.monitored]}]}
+            ],
+        }
+        (tmp_path / "prometheus.yml").write_text(json.dumps(config))
+        options = f"--config.file={tmp_path}/prometheus.yml", f"--storage.tsdb.path={tmp_path}/data"
+        with subprocess.Popen(["prometheus", *options, f"--web.listen-address={address}"]) as server:
+            try:
+                eventually(lambda: firing() == expected)
+            finally:
+                server.terminate()

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Evaluates the shipped alerts with ``promtool test rules``, and checks their links to the runbooks."""
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+ROOT = Path(__file__).resolve().parents[2]
+RULES = ROOT / "deploy/monitoring/prometheus.rules.yml"
+ALERTS = {rule["alert"]: rule for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]}
+HEALTHY = {
+    "quorumseal_serving": "1x30",
+    'up{job="quorumseal"}': "1x30",
+    "quorumseal_oldest_write_seconds": "0x30",
+    "quorumseal_log_entries": "100+5x30",
+    "quorumseal_open_break_glass": "0x30",
+    "quorumseal_certificate_expiry_timestamp_seconds": "9000000x30",
+}
+WARNINGS = {
+    "NoBundle": "health.no_bundle",
+    "NoCosignature": "health.no_cosignature",
+    "Undelivered": "health.undelivered",
+    "SlowApprovals": "health.slow_approvals",
+    "PolicyEnds": "health.policy",
+    "LogRoom": "health.log_room",
+    "ArtifactRoom": "health.artifact_room",
+    "StatusFileLarge": "status.large",
+}
+FAULTS = {
+    "Down": {"quorumseal_serving": "0x30"},
+    "StandbyMissing": {'up{job="quorumseal"}': "0x30"},
+    "Fault": {'quorumseal_fault{code="log.rewound"}': "1x30"},
+    "AddOnFails": {'quorumseal_fault{code="add_on.failed"}': "1x30"},
+    "WritesWait": {"quorumseal_oldest_write_seconds": "6x30"},
+    "Defect": {'quorumseal_call_seconds_count{outcome="failed"}': "0+1x30"},
+    "LogShrank": {"quorumseal_log_entries": "100 90x29"},
+    "BreakGlass": {"quorumseal_open_break_glass": "1x30"},
+    "CertificateEnds": {"quorumseal_certificate_expiry_timestamp_seconds": "86400x30"},
+    **{name: {f'quorumseal_warning{{code="{code}"}}': "1x30"} for name, code in WARNINGS.items()},
+}
+
+
+def test_each_alert_links_to_its_own_runbook() -> None:
+    headings = re.findall(r"(?m)^## (Quorumseal\w+)$", (ROOT / "docs/how-to/runbooks.md").read_text())
+    assert sorted(headings) == sorted(ALERTS)
+    for name, rule in ALERTS.items():
+        assert rule["annotations"]["runbook_url"].endswith(f"docs/how-to/runbooks.md#{name.lower()}")
+
+
+def test_each_warning_of_the_progress_monitor_has_an_alert() -> None:
+    raised = re.findall(r'"(health\.\w+)"', (ROOT / "coordinator/server/progress.py").read_text())
+    assert {*raised, "status.large"} == {*WARNINGS.values()}
+
+
+def test_each_fault_fires_only_its_own_alert_and_a_healthy_coordinator_fires_none(tmp_path: Path) -> None:
+    if shutil.which("promtool") is None:
+        pytest.skip("the alerts are not evaluated, for lack of promtool")
+    assert {f"Quorumseal{name}" for name in FAULTS} == ALERTS.keys()
+    tests = [
+        {
+            "interval": "1m",
+            "input_series": [{"series": key, "values": text} for key, text in (HEALTHY | series).items()],
+            "promql_expr_test": [
+                {
+                    "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                    "eval_time": "20m",
+                    "exp_samples": [{"labels": f'{{alertname="Quorumseal{name}"}}', "value": 1}]
+                    if name
+                    else [],
+                }
+            ],
+        }
+        for name, series in {"": {}, **FAULTS}.items()
+    ]
+    (tmp_path / "tests.yml").write_text(yaml.safe_dump({"rule_files": [str(RULES)], "tests": tests}))
+    done = subprocess.run(
+        ["promtool", "test", "rules", tmp_path / "tests.yml"], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
