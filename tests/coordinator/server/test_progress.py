@@ -19,6 +19,7 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
+from tests.conftest import DEEP
 from tests.coordinator.server.test_coordinator import get
 from tests.deploy.test_alerts import ALERTS, WARNINGS
 from tests.harness.agents import write_key
@@ -165,7 +166,8 @@ def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_
         ]
 
 
-@pytest.mark.deep
+@pytest.mark.slow
+@pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
 def test_a_real_prometheus_fires_the_alerts_of_a_neglected_organization(disk: Mock, tmp_path: Path) -> None:
     """The disk's free space is simulated, and the rules' ``for`` delays are removed to save time."""
     if shutil.which("prometheus") is None:
