@@ -30,7 +30,7 @@ from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.log_state import LogState, find_witnessed_status
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.receipts import MAX_REQUEST_AGE
+from quorumseal.rules.receipts import MAX_REQUEST_AGE, published_targets
 from quorumseal.terminal.times import day_text
 
 LOW_FREE_BYTES: Final = 1 << 30
@@ -105,6 +105,7 @@ class ProgressMonitor:
                 if ceremony.request.action.releases:
                     request, last_decision = ceremony.chain[0].entry, ceremony.chain[-2].entry
                     self._approval_seconds.append((last_decision.at - request.at).total_seconds())
+                if published_targets(state.settings, ceremony.request.product):
                     self._awaited.add(ceremony.request.digest)
         self._position = state.size
 
@@ -137,7 +138,9 @@ class ProgressMonitor:
             )
             yield UserFacingError("health.no_bundle", reason, _COSIGN[0], command=_COSIGN[1])
 
-        cosigned = (find_witnessed_status(state, history) or history.find(index_keys.LOGS)[-1]).entry.at
+        cosigned = (
+            find_witnessed_status(state, history) or history.find(index_keys.LOGS, newest=1)[0]
+        ).entry.at
         about = "Unix time of the newest status entry that enough witnesses have cosigned."
         yield "cosigned_timestamp_seconds", about, cosigned.timestamp()
         if at - cosigned > _MAX_STATUS_AGE:
