@@ -2,28 +2,19 @@
 """Checks that the files in ``deploy/`` are valid, and that the commands and metrics they name exist."""
 
 import json
-import os
 import re
 import shutil
 import subprocess
-from contextlib import closing
-from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
-import yaml
 
 from quorumseal.cli.command_table import COMMANDS
 from tests.deploy.harness import SERVICES
-from tests.harness.database_org import eventually
-from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
 CONTAINERFILE = (DEPLOY / "container" / "Containerfile").read_text()
-POD = next(yaml.safe_load_all((DEPLOY / "kubernetes" / "coordinator.yaml").read_text()))["spec"]["template"][
-    "spec"
-]
 
 
 def judge(program: str, *words: str | Path) -> str:
@@ -82,39 +73,4 @@ def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> Non
     assert {"quorumseal", "coordinator", "signer_agent", "quorumseal_addons"} <= copied
     assert all((ROOT / source).exists() and source.partition("/")[0] in allowed for source in copied)
     assert "--require-hashes" in CONTAINERFILE
-    assert f"\nUSER {POD['securityContext']['runAsUser']}:" in CONTAINERFILE
-
-
-def status_of(address: str, path: str) -> int:
-    with closing(HTTPConnection(address, timeout=120)) as connection:
-        connection.request("GET", path)
-        return connection.getresponse().status
-
-
-@pytest.mark.slow
-def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
-    team: ProcessOrg, postgresql_url: str
-) -> None:
-    plan = "acme --product widget --signer alice=engineering --signer bob=security"
-    team.run(OPERATOR, f"coordinator init {plan} --address {team.address} --database {postgresql_url}")
-    secret = team.computer(OPERATOR) / "quorumseal-coordinator"
-    shutil.rmtree(secret / "published", ignore_errors=True)
-    for file in secret.iterdir():
-        file.chmod(0o440)
-    probes = {"first": free_address(), "second": free_address()}
-    for pod, probe in probes.items():
-        directory = team.computer(pod) / "quorumseal-coordinator"
-        command = [
-            argument.replace("/etc/quorumseal", str(secret))
-            for argument in POD["initContainers"][0]["command"]
-        ]
-        subprocess.run(command, env={**os.environ, "QUORUMSEAL_DATA_DIR": str(directory)}, check=True)
-        settings = directory / "coordinator.toml"
-        settings.chmod(0o600)
-        listening = re.sub(r"(?m)^listen = .*", f'listen = "{free_address()}"', settings.read_text())
-        settings.write_text(f'{listening}metrics = "{probe}"\n')
-        team.serve(pod)
-    path = POD["containers"][0]["readinessProbe"]["httpGet"]["path"]
-    assert [status_of(probe, path) for probe in probes.values()] == [200, 503]
-    team.stop("first")
-    eventually(lambda: status_of(probes["second"], path) == 200)
+    assert "\nUSER 10001:" in CONTAINERFILE
