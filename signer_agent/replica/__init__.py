@@ -33,6 +33,11 @@ the result matches a checkpoint that was signed with the log's key. It also chec
 root of trust that the user confirmed when joining. If any check fails, the transaction is rolled back, and
 none of the new entries are stored.
 
+If there is more than one page to read, ``catch_up`` verifies and stores the pages one at a time instead, so
+that the next command continues an interrupted update. These entries form a draft that no query can see until
+the same final checks pass. If the coordinator's log does not continue the draft, the draft is discarded and
+the two phases above apply.
+
 The coordinator's log can disagree with the replica in two ways. If it is only shorter, the coordinator has
 lost entries or was rolled back, and the agent reports ``log.behind``. If the coordinator has signed a
 checkpoint that contradicts the replica, it has created two histories, which is called a split view. The agent

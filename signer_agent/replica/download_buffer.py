@@ -14,6 +14,7 @@ from typing import IO, Final
 
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
+from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.screen import megabyte_meter
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
@@ -53,13 +54,8 @@ class DownloadBuffer:
         """The total number of entries in all segments."""
         self._file, self._home, self._time_budget = file, home, time_budget
 
-    def fill(self, transport: Transport, origin: str | None, start: int, wait_seconds: float) -> None:
-        """Download all entries from index ``start`` of the log ``origin``, followed by any later logs.
-
-        If ``origin`` is None, the download starts with the first log. The coordinator may wait up to
-        ``wait_seconds`` for a new entry before it responds.
-        """
-        page = transport.read_log(origin, start, wait_seconds=wait_seconds)
+    def fill(self, transport: Transport, page: LogPage) -> None:
+        """Store ``page``, and download all entries that follow it, including those of later logs."""
         started_at, first, offset = time.monotonic(), page, 0
         show_progress = megabyte_meter("Fetching the log")
         try:
@@ -72,7 +68,7 @@ class DownloadBuffer:
                     raise unverifiable_response_error("sent its log without a checkpoint")
                 if page.is_last:
                     return
-                self._check_limits(time.monotonic() - started_at)
+                self.check_limits(self._file.tell(), self.count, time.monotonic() - started_at)
                 show_progress(self._file.tell(), MAX_BUFFERED_BYTES)
                 before, page = page, transport.read_log(page.origin, end)
                 if before.checkpoint:
@@ -80,7 +76,7 @@ class DownloadBuffer:
                 elif (page.origin, page.start) != (before.origin, end):
                     raise unverifiable_response_error("sent log pages that are not consecutive")
         except QuorumsealError:
-            self._check_time_budget()  # If the RPC failed because time ran out, report that instead.
+            self.check_time_budget()  # If the RPC failed because time ran out, report that instead.
             raise
         finally:
             show_progress(MAX_BUFFERED_BYTES, MAX_BUFFERED_BYTES)
@@ -89,7 +85,7 @@ class DownloadBuffer:
         """Yield a segment's unverified entries, raising an error if the time budget runs out."""
         self._file.seek(segment.offset)
         for _ in range(segment.start, segment.end):
-            self._check_time_budget()  # An attacker can send entries that are small but slow to verify.
+            self.check_time_budget()  # An attacker can send entries that are small but slow to verify.
             yield self._file.read(int.from_bytes(self._file.read(_LENGTH_BYTES)))
 
     def _write(self, page: LogPage) -> None:
@@ -114,14 +110,15 @@ class DownloadBuffer:
             )
         )
 
-    def _check_time_budget(self) -> None:
+    def check_time_budget(self, draft: LogState | None = None) -> None:
+        """Raise an error if the command has used up its time for the coordinator."""
         if self._time_budget.seconds_left <= 0:
-            raise timeout_error(self._home)
+            raise timeout_error(self._home, draft)
 
-    def _check_limits(self, seconds: float) -> None:
-        self._check_time_budget()
-        size = self._file.tell()
-        if size > MAX_BUFFERED_BYTES or self.count > MAX_BUFFERED_ENTRIES:
+    def check_limits(self, size: int, count: int, seconds: float) -> None:
+        """Raise an error if ``count`` entries of ``size`` bytes in total are too many or took too long."""
+        self.check_time_budget()
+        if size > MAX_BUFFERED_BYTES or count > MAX_BUFFERED_ENTRIES:
             raise unverifiable_response_error("sent more log data than the download limit allows")
         if seconds > MAX_SLOW_SECONDS + size / MIN_BYTES_PER_SECOND:
             next_step = "Try again on a faster connection. If the problem persists, notify the operator."

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Downloads new log entries, verifies them, and stores them in the replica.
 
-Entries are committed only if they follow the rules and a checkpoint that was signed with the log's key covers
+Entries are used only if they follow the rules and a checkpoint that was signed with the log's key covers
 them. The module also detects a coordinator that has rolled back its log or signed two histories (a split
 view). See ``signer_agent.replica`` for an overview.
 """
 
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -29,10 +30,10 @@ from quorumseal.rules.log_state import LogState, append_entry, start_log
 from quorumseal.rules.log_store import StoredLog
 from quorumseal.terminal.screen import count_meter
 from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
-from quorumseal.wire.transport import CoordinatorTimeBudget, Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
-from signer_agent.replica.replica import Replica
+from signer_agent.replica.replica import Replica, end_of
 
 _BEYOND_ANY_END: Final = 1 << 40
 _NOT_COVERED: Final = "sent entries that its checkpoint does not cover"
@@ -81,12 +82,22 @@ def read_log(
         UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
             signed two histories (``log.fork``), or its response cannot be verified.
     """
-    home, previous = replica.database.home, replica.state
-    origin, start = (previous.policy.log.origin, previous.witness_state.tree.size) if previous else (None, 0)
-    known = {log.origin for log in replica.logs()}
+    home = replica.database.home
     with time_budget.running(), open_download_buffer(home, time_budget) as buffer:
+        page = None
+        if not replica.has_split_view and not replica.database.run("SELECT 1 FROM draft"):
+            page = transport.read_log(*end_of(replica.state), wait_seconds=wait_seconds)
+        if not replica.has_split_view and (page is None or not page.is_last):
+            from signer_agent.replica.catch_up import catch_up  # Most commands need only one page.
+
+            page = catch_up(replica, transport, buffer, page, partial(_store_page, pinned, buffer))
+            if page is None:
+                return
+        previous, known = replica.state, {log.origin for log in replica.logs()}
+        origin, start = end_of(previous)
         # After a split view, skip the rest of the current log. Reading past its end returns the next log.
-        buffer.fill(transport, origin, _BEYOND_ANY_END if replica.has_split_view else start, wait_seconds)
+        first = _BEYOND_ANY_END if replica.has_split_view else start
+        buffer.fill(transport, page or transport.read_log(origin, first, wait_seconds=wait_seconds))
         try:
             _apply_buffer(replica, buffer, pinned)
         except _SplitViewError as split_view:
@@ -107,8 +118,25 @@ def read_log(
         raise errors.missing_entries_error(home)
 
 
+def _store_page(pinned: PinnedOrganization, buffer: DownloadBuffer, draft: Replica, page: LogPage) -> None:
+    """Add a page to the draft. After the last page, verify the draft and make it the replica's state."""
+    state, at = draft.state, datetime.now(UTC)
+    for data in page.entries:
+        buffer.check_time_budget()
+        state = _apply_entry(draft, state, page.origin, data, at)
+    if state is not None and not page.is_last:
+        draft.save_draft(state, _open_own_checkpoint(page.checkpoint, state) if page.checkpoint else None)
+    elif state is not None and pinned.fits(state):
+        draft.save_state(state, _open_own_checkpoint(page.checkpoint, state))
+    else:
+        raise errors.wrong_organization_error(pinned.organisation)
+    draft.state = state
+
+
 def _apply_buffer(replica: Replica, buffer: DownloadBuffer, pinned: PinnedOrganization) -> None:
     with replica.write_transaction() if buffer.count else replica.database.reading():
+        if buffer.count:
+            replica.discard_draft()
         for segment in buffer.segments:
             _store_segment(replica, segment, *_find_new_entries(replica, segment, buffer.entries(segment)))
         if replica.state is not None and not pinned.fits(replica.state):
@@ -183,27 +211,32 @@ def _store_segment(replica: Replica, segment: LogSegment, start: int, entries: I
     try:
         for index, data in enumerate(entries, start):
             show_progress(index, segment.end)
-            state = _apply_entry(replica, state, data, at)
-            if state.policy.log.origin != segment.origin:
-                raise errors.unverifiable_response_error(_NOT_COVERED)
+            state = _apply_entry(replica, state, segment.origin, data, at)
     finally:
         show_progress(segment.end, segment.end)
     if state is not None and state is not replica.state:
         replica.save_state(state, _open_own_checkpoint(segment.checkpoint, state))
 
 
-def _apply_entry(replica: Replica, state: LogState | None, data: bytes, at: datetime) -> LogState:
+def _apply_entry(
+    replica: Replica, state: LogState | None, origin: str, data: bytes, at: datetime
+) -> LogState:
+    """Verify and store the next entry, which must belong to the log ``origin``, and return the new state."""
     try:
         entry = read_entry(data)
         if entry.at - MAX_CLOCK_SKEW > at:  # Rule W1 gets its own message, as the local clock is often wrong.
             raise errors.future_entry_error()
         if state is None:
-            return start_log(entry, replica, pinned=None, at=at)
-        return append_entry(state, entry, replica, at=at)
+            state = start_log(entry, replica, pinned=None, at=at)
+        else:
+            state = append_entry(state, entry, replica, at=at)
     except UserFacingError:
         raise
     except QuorumsealError as error:
         raise errors.rule_violation_error(error, replica.database.home) from None
+    if state.policy.log.origin != origin:
+        raise errors.unverifiable_response_error(_NOT_COVERED)
+    return state
 
 
 def _open_own_checkpoint(note: bytes, state: LogState) -> bytes:

@@ -105,13 +105,12 @@ with _open_agent(FakeTransport(_ORG)) as _dan:
 
 
 def _read_log(agent: Agent) -> None:
-    before = agent.replica.database.run("SELECT * FROM entries")
+    visible = "SELECT * FROM entries WHERE position < (SELECT size FROM snapshot)"  # This omits any draft.
+    before = agent.replica.database.run(visible)
     try:
         agent.sync()
     except QuorumsealError:
-        check_honest(
-            agent.replica.database.run("SELECT * FROM entries") == before, "it was refused, and kept"
-        )
+        check_honest(agent.replica.database.run(visible) == before, "it was refused, and kept")
         if not agent.replica.has_split_view:
             raise
     for proof in agent.replica.split_view_proofs():

@@ -249,6 +249,7 @@ def test_two_processes_may_read_the_same_entries_at_once(
 
     def overtake(page: LogPage) -> LogPage:
         if page.is_last == grows_meanwhile:
+            laptops.link.change_page = lambda page: page
             if page.is_last:
                 laptops.org.submit_request(version="2.0")
             quick.sync()

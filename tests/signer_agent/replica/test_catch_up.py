@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that an interrupted update keeps its progress, and that nothing relies on that progress too early."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.rules.ceremony_state import ceremonies_of
+from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage
+from signer_agent.agent import Agent
+from signer_agent.replica import download_buffer
+from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
+from tests.harness.documents import need
+from tests.harness.in_memory_org import ROOT
+
+
+def interrupt(laptops: AgentFactory, name: str, pages: int, link: FakeTransport | None = None) -> None:
+    """Run a command that checks ``pages`` pages of one entry each before the user presses Ctrl+C."""
+    link, allowed = link or laptops.link, iter(range(pages))
+
+    def press_control_c(page: LogPage) -> LogPage:
+        if next(allowed, None) is None:
+            raise KeyboardInterrupt
+        return page
+
+    link.page_entries, link.change_page = 1, press_control_c
+    with pytest.raises(KeyboardInterrupt):
+        laptops.open(name, link).sync()
+    link.change_page, link.calls = lambda page: page, []
+
+
+def count_stored(agent: Agent) -> int:
+    return len(agent.replica.database.run("SELECT position FROM entries"))
+
+
+def test_a_new_agent_reads_each_entry_of_two_logs_once_despite_interruptions(laptops: AgentFactory) -> None:
+    laptops.org.release()
+    laptops.link.start_new_log()
+    laptops.org.release(version="2.0")
+    for _ in range(laptops.org.state.size - 1):
+        interrupt(laptops, "dan", 1)
+        assert laptops.open("dan").refresh() is None
+    dan = laptops.synced("dan")
+    assert laptops.link.calls == ["read"]
+    assert dan.state == laptops.org.state
+    assert sum(log.size for log in dan.replica.logs()) == count_stored(dan) == dan.state.size
+
+
+def test_a_timeout_says_how_far_it_got_and_uses_none_of_it(laptops: AgentFactory) -> None:
+    exported = list(laptops.synced("alice").copy())
+    before = laptops.open("alice").state
+    laptops.org.release()
+    laptops.link.cosigned.clear()
+    alice, last = laptops.open("alice"), laptops.org.state.size - 1
+    budget = alice.time_budget = CoordinatorTimeBudget(3600)
+
+    def stall_at_the_end(page: LogPage) -> LogPage:
+        budget.add(-3600 if page.is_last else 0)
+        return page
+
+    laptops.link.page_entries, laptops.link.change_page = 1, stall_at_the_end
+    assert alice.sync_if_possible() == before == laptops.open("alice").state
+    assert alice.sync_error is not None
+    assert f"Progress is saved up to entry {last}," in alice.sync_error.reason
+    assert "agent run --once" in alice.sync_error.command
+    assert ceremonies_of(alice.history, "widget", "1.0") == []
+    assert list(alice.copy()) == exported
+    assert laptops.link.cosigned == []
+
+
+def test_progress_on_a_forged_branch_does_not_block_the_real_log(laptops: AgentFactory) -> None:
+    start = laptops.synced("dan").state.size
+    forged = FakeTransport(branch_of(laptops.org))
+    forged.org.release(version="6.6")
+    forged.start_new_log()
+    forged.org.submit_request(version="6.7")
+    laptops.org.release()
+    laptops.link.start_new_log()
+    interrupt(laptops, "dan", forged.org.state.size - start - 1, forged)
+    dan = laptops.synced("dan")
+    assert dan.state == laptops.org.state
+    assert ceremonies_of(dan.history, "widget", "6.6") == []
+    assert dan.replica.logs()[-1].checkpoint == laptops.org.checkpoint()
+
+
+def test_progress_does_not_hide_a_split_view(laptops: AgentFactory) -> None:
+    other = FakeTransport(branch_of(laptops.org))
+    other.org.release(version="6.6")
+    laptops.org.submit_request(version="0.9")
+    laptops.synced("dan")
+    laptops.org.release()
+    interrupt(laptops, "dan", 2)
+    assert code_of(laptops.open("dan", other).sync) == "log.fork"
+
+
+def test_progress_under_another_root_is_never_used(laptops: AgentFactory) -> None:
+    foreign = FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),))))
+    foreign.org.release()
+    interrupt(laptops, "dan", foreign.org.state.size - 1, foreign)
+    dan = laptops.open("dan", foreign)
+    assert code_of(dan.sync) == "root.not_pinned"
+    assert count_stored(dan) == 0
+    assert laptops.synced("dan").state == laptops.org.state
+
+
+def test_the_size_limit_counts_what_earlier_commands_stored(
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    dan = laptops.synced("dan")
+    laptops.org.release()
+    monkeypatch.setattr(download_buffer, "MAX_BUFFERED_ENTRIES", laptops.org.state.size - dan.state.size - 1)
+    interrupt(laptops, "dan", 2)
+    assert code_of(dan.sync) == "log.proof"
+    assert count_stored(dan) == dan.state.size
