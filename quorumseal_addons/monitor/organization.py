@@ -4,12 +4,15 @@
 from collections import defaultdict
 from collections.abc import Iterator
 from datetime import datetime, timedelta
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from quorumseal.addon_api.host_interfaces import AgentHost
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES, ShippedList, read_shipped
 from quorumseal.policy_text.formatting import unconfirmed_texts
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.policy_settings import Target
@@ -67,13 +70,20 @@ def sync_finding(error: UserFacingError, state: LogState) -> Finding:
 
 
 def load_shipped(host: AgentHost, state: LogState) -> ShippedList | None:
-    """Return the list that the policy names. The download verifies a local copy without using the network."""
+    """Return the list that the policy names. A verified copy is kept for outages of the coordinator."""
     digest = None if isinstance(state.settings, Unreadable) else state.settings.shipped
     if digest is None:
         return {}
     path = host.directory / f"shipped-{digest.removeprefix('sha256:')}.txt"
     try:
-        host.download(digest, path, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
-        return read_shipped(read_bytes(str(path), MAX_SHIPPED_BYTES))
-    except QuorumsealError:
+        data = read_bytes(str(path), MAX_SHIPPED_BYTES) if path.exists() else None
+        if data is None or digest_of(data) != digest:
+            # The command and the service can run at the same time, and must not append to the same file.
+            with TemporaryDirectory(dir=host.directory) as directory:
+                draft = Path(directory, path.name)
+                host.download(digest, draft, max_bytes=MAX_SHIPPED_BYTES, seconds=MAX_COORDINATOR_SECONDS)
+                data = draft.read_bytes()
+                draft.replace(path)
+        return read_shipped(data)
+    except (QuorumsealError, OSError):
         return None

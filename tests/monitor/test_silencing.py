@@ -2,6 +2,7 @@
 """Tests that someone with a registry account and one laptop cannot silence or misdirect a finding."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -231,3 +232,23 @@ def test_a_git_repository_on_the_host_of_the_registry_is_not_its_tarball(path: s
     honest = fingerprint("https://git.acme.example/npm/widget.tgz")
     assert fingerprint("https://git.acme.example/projects/1/widget/-/widget.tgz") == honest
     assert fingerprint(f"https://git.acme.example/{path}") != honest
+
+
+def test_two_checks_at_the_same_time_do_not_damage_the_copy_of_the_list(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.start("pypi", "1.0.0").publish("0.9.0")
+    world.acknowledge(Label.KEPT)
+    paths = []
+
+    def download_during_another_check(digest: str, path: Path, **_: float) -> None:
+        paths.append(path)
+        if len(paths) == 1:
+            world.expect()
+        with path.open("ab") as file:
+            file.write(world.storage[digest])
+
+    monkeypatch.setattr(world, "download", download_during_another_check)
+    world.expect()
+    world.expect()
+    assert len(paths) == 2

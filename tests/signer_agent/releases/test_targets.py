@@ -217,7 +217,10 @@ def test_a_coordinator_cannot_get_a_confirmation_by_refusing_a_receipt(people: C
     assert not people.org.state.unconfirmed
 
 
-@pytest.mark.policy(**with_targets(replace(MONITORED, location="npm:widget https://npm.acme.example/evil")))
+WITH_URL = with_targets(replace(MONITORED, location="npm:widget https://npm.acme.example/evil"))
+
+
+@pytest.mark.policy(notes=WITH_URL["notes"], signers=WITH_URL["signers"])
 def test_inspectors_do_not_mistake_the_url_of_a_registry_for_the_package_name(people: CliOrg) -> None:
     request = people.org.submit_request()
     inputs = build_inspection_input(people.laptops.synced("alice"), request, LocalArtifacts(), {}, ".")
