@@ -231,7 +231,12 @@ def _read_target(name: str, fields: FieldReader) -> Target:
     given = {setting: fields.value(setting) for setting in fields.names()}
     target = Target.read(FieldReader({"files": [], **given, "name": name}, fields.where))
     # A setting that is false is omitted, so that each target has only one signed form.
-    return replace(target, **{flag: getattr(target, flag) or None for flag in flags})
+    return replace(
+        target,
+        manual=target.manual or None,
+        break_glass=target.break_glass or None,
+        tags_start_requests=target.tags_start_requests or None,
+    )
 
 
 def _read_accounts(table: FieldReader) -> list[JsonValue]:
