@@ -240,6 +240,9 @@ def _read_buckets(file: Path) -> dict[str, BucketSettings]:
             if name in given and not re.fullmatch(pattern, given[name], re.ASCII):
                 # The value is not quoted, because it could be a URL with a password.
                 raise FormatError(f"s3.{name} must be {expected}")
+        places = sorted(f"{given[name]}/" for name in ("artifacts", "published") if name in given)
+        if len(places) == 2 and places[1].startswith(places[0]):
+            raise FormatError("s3.artifacts and s3.published overlap, which would publish unreleased files")
     server = {name: given.pop(name, "") for name in ("endpoint", "region")}
     return {name: BucketSettings(location=location, **server) for name, location in given.items()}
 

@@ -15,7 +15,8 @@ from quorumseal.errors import QuorumsealError
 from quorumseal.rules.policy_lookup import find_first_position
 from quorumseal.terminal.screen import open_ended_meter
 from quorumseal.wire.transport import LogPage, Transport
-from signer_agent.replica.download_buffer import MIN_BYTES_PER_SECOND, DownloadBuffer
+from signer_agent.replica.download_buffer import MAX_LOGS, MIN_BYTES_PER_SECOND, DownloadBuffer
+from signer_agent.replica.errors import unverifiable_response_error
 from signer_agent.replica.replica import Replica, end_of
 
 
@@ -52,6 +53,8 @@ def catch_up(
             page = page or transport.read_log(*end_of(state))
             count, size = count + len(page.entries), size + sum(map(len, page.entries))
             buffer.check_limits(size, count, time.monotonic() - started_at)
+            if len(replica.database.run("SELECT 1 FROM logs WHERE first >= ?", base)) > MAX_LOGS:
+                raise unverifiable_response_error("sent more logs than the download limit allows")
             with replica.write_transaction():
                 draft = _open_draft(replica)
                 if end_of(draft.state) == end_of(state):  # Otherwise, another process was faster.
@@ -66,7 +69,8 @@ def catch_up(
             show_progress(state.size if state else 0)
         return page if end_of(state) == end_of(replica.state) else transport.read_log(*end_of(replica.state))
     except QuorumsealError as error:
-        if error.code.startswith(("log.", "root.")):
+        # If a forged draft that fills the disk were kept, it would block the real log in every later command.
+        if error.code.startswith(("log.", "root.", "home.cannot_write")):
             with replica.write_transaction():
                 replica.discard_draft()
         else:  # If time ran out, report that and the saved progress instead.

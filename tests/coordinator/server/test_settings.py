@@ -103,7 +103,13 @@ def test_each_kind_of_file_moves_to_object_storage_separately() -> None:
 
 @pytest.mark.parametrize(
     "line",
-    ['bucket = "a"', 'artifacts = "s3://a"', 'published = "ab/../c"', 'endpoint = "https://a:secret@host"'],
+    [
+        'bucket = "a"',
+        'artifacts = "s3://a"',
+        'published = "ab/../c"',
+        'artifacts = "acme/files/private"\npublished = "acme/files"',
+        'endpoint = "https://a:secret@host"',
+    ],
 )
 def test_an_invalid_s3_setting_is_named(line: str) -> None:
     set_up()

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an interrupted update keeps its progress, and that nothing relies on that progress too early."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from quorumseal.frozen import replace
@@ -111,3 +113,33 @@ def test_the_size_limit_counts_what_earlier_commands_stored(
     interrupt(laptops, "dan", 2)
     assert code_of(dan.sync) == "log.proof"
     assert count_stored(dan) == dan.state.size
+
+
+def test_a_forged_draft_that_fills_the_disk_does_not_block_the_real_log(
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start = laptops.synced("dan").state.size
+    forged = FakeTransport(branch_of(laptops.org))
+    forged.org.release(version="6.6")
+    forged.org.release(version="6.7")
+    laptops.org.submit_request(version="0.9")
+    interrupt(laptops, "dan", forged.org.state.size - start - 1, forged)
+    query = "SELECT total(length(data)) FROM entries WHERE position >= ?"
+    ((size,),) = laptops.open("dan").replica.database.run(query, start)
+    usage = SimpleNamespace(free=download_buffer._MIN_FREE_BYTES + 2 * size - 1)
+    monkeypatch.setattr("shutil.disk_usage", lambda _: usage)
+    assert code_of(laptops.open("dan").sync) == "home.cannot_write"
+    assert laptops.synced("dan").state == laptops.org.state
+
+
+def test_the_limit_on_logs_applies_while_catching_up(
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before = laptops.synced("dan").state
+    monkeypatch.setattr("signer_agent.replica.catch_up.MAX_LOGS", 0)
+    laptops.link.start_new_log()
+    laptops.link.start_new_log()
+    laptops.org.release()
+    laptops.link.page_entries = 1
+    assert code_of(laptops.open("dan").sync).startswith("log.")
+    assert laptops.open("dan").state == before
