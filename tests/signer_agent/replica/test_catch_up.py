@@ -141,5 +141,5 @@ def test_the_limit_on_logs_applies_while_catching_up(
     laptops.link.start_new_log()
     laptops.org.release()
     laptops.link.page_entries = 1
-    assert code_of(laptops.open("dan").sync).startswith("log.")
+    assert code_of(laptops.open("dan").sync) == "log.proof"
     assert laptops.open("dan").state == before
