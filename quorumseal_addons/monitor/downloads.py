@@ -61,7 +61,7 @@ def _open_item(item: Item, data: bytes, judge: Judge) -> Item:
         return replace(item, sha256=sha256)
     if judge.has_approved(sha256):
         return replace(item, sha256=sha256, problem=find_difference(item, data))
-    # A login page or a damaged download must not be recorded as the version's content for good.
+    # A login page or a damaged download must not be permanently recorded as the version's content.
     if is_other_tarball(item, data):
         raise CannotTellError("the tarball does not match the registry's own digest")
     return replace(item, sha256=sha256, problem=_NOT_UNPACKED)
