@@ -143,6 +143,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("request.already_approved", "{release} is already approved", *_SHOW),
     ("request.other_bytes", "{release} was already approved with different files",
      "Release the new files under a different version."),
+    ("request.earlier_log", "{release} was already released in an earlier log, which could not be read",
+     "Release new files under a different version."),
     ("request.version_case", "This version differs from {release} only in letter case",
      "Use the existing spelling, or choose a different version."),
     ("request.already_revoked", "{release} is already revoked", *_SHOW),

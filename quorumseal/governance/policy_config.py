@@ -71,7 +71,9 @@ def policy_config_of(root: Root, policy: Policy) -> PolicyConfig:
         witness_threshold=policy.log.threshold,
         rules=policy.rules,
         release_keys=policy.release_keys,
-        settings=replace(settings, agents=(), at_once=None, unblocks=None, holders=None),
+        settings=replace(
+            settings, agents=(), at_once=None, unblocks=None, holders=None, earlier_releases=None
+        ),
         expires=policy.expires,
     )
 

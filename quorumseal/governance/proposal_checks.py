@@ -28,7 +28,7 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_lookup import is_planned_log
-from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
+from quorumseal.rules.policy_settings import agent_keys_of, is_demo, require_settings, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_valid_successor
 
 MAX_POLICY_LIFETIME: Final = timedelta(days=2 * 366)
@@ -67,7 +67,8 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
     """
     state, policy = context.state, proposal.policy
     check_valid_successor(proposal, state, context.history)
-    if is_retirement(proposal, context):
+    lists_releases = is_planned_log(state.policy, policy) and require_settings(policy).earlier_releases
+    if lists_releases or is_retirement(proposal, context):
         check_retirement(proposal, context, at=at)
         check_expiry(policy, at)
         return

@@ -220,6 +220,12 @@ def find_ceremonies(history: LogHistory, label: str, *, newest: int | None = Non
     return [load_ceremony(history, stored.entry.ceremony or "") for stored in found]
 
 
+def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
+    """Return the request that a commit entry approves. Its signature was verified when it was stored."""
+    stored = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
+    return read_payload(read_body(stored.entry, Envelope).payload, Request)
+
+
 def newest_releases(
     history: LogHistory, most: int, *, product: str | None = None, before: int | None = None
 ) -> list[tuple[int, str, str]]:

@@ -16,6 +16,7 @@ STATUSES: Final = "statuses"
 BLOCKS: Final = "blocks"
 CONFIRMATIONS: Final = "confirmations"
 COSIGNATURES: Final = "cosignatures"
+EARLIER_RELEASES: Final = "earlier releases"
 
 
 def ceremony(request: str) -> str:

@@ -4,13 +4,16 @@
 from collections.abc import Iterator
 from typing import Final
 
-from quorumseal.kernel.documents import read_payload
-from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, find_ceremonies, load_ceremony
+from quorumseal.rules.ceremony_state import (
+    CeremonyState,
+    approved_request,
+    ceremonies_of,
+    find_ceremonies,
+    load_ceremony,
+)
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
@@ -106,12 +109,6 @@ def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
 
 def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:
     return validity_of(ceremony, agent.state, agent.history, at=now()).condition
-
-
-def approved_request(history: LogHistory, commit: StoredEntry) -> Request:
-    """Return the request that a commit entry approves. Its signature was verified when the log was synced."""
-    stored = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
-    return read_payload(read_body(stored.entry, Envelope).payload, Request)
 
 
 def _with_progress(commits: list[StoredEntry]) -> Iterator[StoredEntry]:

@@ -13,7 +13,7 @@ from typing import Final
 
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.ceremony_state import approved_request, load_ceremony
 from quorumseal.rules.delivery import RETRY_DELAY, Delivery, DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.log_state import revocations_of
 from quorumseal.rules.policy_settings import Target
@@ -23,7 +23,6 @@ from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt, Unreadabl
 from quorumseal.terminal.error_screen import draw_error
 from quorumseal.terminal.screen import Screen
 from signer_agent.agent import Agent
-from signer_agent.releases.release_history import approved_request
 from signer_agent.replica.errors import explain
 from signer_agent.service.delivery_attempt import DeliveryAttempt
 from signer_agent.signing.statements import now
