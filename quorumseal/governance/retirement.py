@@ -54,7 +54,7 @@ def select_retired(context: PolicyContext, before: datetime, keep: Set[str]) -> 
     old = {outcome.commit for outcome in context.outcomes if times.get(outcome.commit, started_at) < before}
     selected = old - kept
     # W5 keeps every outcome since the last policy entry, because no administrator has signed for those yet.
-    unsettled = context.outcomes[state.witness_state.settled :]
+    unsettled = context.outcomes[context.heads.index(state.witness_state.settled) :]
     if any(outcome.commit in selected and not outcome.revocation for outcome in unsettled):
         raise PolicyError("policy.renew_first", "renew_first")
     if not (retired := selected & _retirable(context)):
@@ -67,7 +67,7 @@ def _retirable(context: PolicyContext) -> set[str]:
     witness_state = context.state.witness_state
     return {
         outcome.commit
-        for outcome in context.outcomes[: witness_state.settled]
+        for outcome in context.outcomes[: context.heads.index(witness_state.settled)]
         if not (outcome.revocation and outcome.revocation.is_active_at(witness_state.at))
     }
 

@@ -7,7 +7,7 @@ outcomes. Witnesses, the coordinator, and the audit all run these checks, but a 
 release does not.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime
 
 from quorumseal.errors import require
@@ -45,13 +45,44 @@ class WitnessState(Frozen):
     """The expiry of each request opened under this policy, by digest. Expired requests may be dropped."""
     outcomes: tuple[Outcome, ...]
     head: str
-    settled: int
-    """The number of outcomes that existed when the active policy was logged."""
+    settled: str
+    """The head that the list of outcomes had when the active policy was logged."""
 
     @property
     def checkpoint(self) -> Checkpoint:
         """The checkpoint after the latest entry, which is the only checkpoint that the witness may cosign."""
         return Checkpoint(self.policy.log.origin, self.tree.size, self.tree.root())
+
+
+class OutcomeSource(Frozen):
+    """Access to a log's outcomes, so that a witness can keep them in a database instead of in its state."""
+
+    load: Callable[[], tuple[Outcome, ...]]
+    """Returns all outcomes. Only a policy that starts a new log or sets a new ``good_until`` needs them."""
+    rank: Callable[[str], int]
+    """Given a head that a commit in this log produced, returns a positive number that grows with each commit.
+
+    The result for an inherited or unknown head must be lower than for all of those heads, and must not be
+    higher than for the last inherited head.
+    """
+
+    @classmethod
+    def of(cls, outcomes: tuple[Outcome, ...]) -> "OutcomeSource":
+        """Return the source for a list that is in memory."""
+        ranks = {head: count for count, head in enumerate(heads_of(outcomes))}
+        return cls(load=lambda: outcomes, rank=lambda head: ranks.get(head, 0))
+
+    def is_current(self, head: str, settled: str) -> bool:
+        """Return whether ``head`` is the head ``settled`` or a later head."""
+        return head == settled or self.rank(head) > self.rank(settled)
+
+    def required_in_new_log(self, settled: str, at: datetime) -> set[Outcome]:
+        """Return the outcomes after the head ``settled``, and the revocations that are still in effect."""
+        outcomes = self.load()
+        active = (
+            outcome for outcome in outcomes if outcome.revocation and outcome.revocation.is_active_at(at)
+        )
+        return {*active, *outcomes[heads_of(outcomes).index(settled) :]}
 
 
 def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessState:
@@ -65,10 +96,13 @@ def open_witness_state(entry: Entry, pinned: str, *, at: datetime) -> WitnessSta
     return _record(witness_state, entry, at)
 
 
-def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> WitnessState:
+def append(
+    witness_state: WitnessState, entry: Entry, *, at: datetime, source: OutcomeSource | None = None
+) -> WitnessState:
     """Check the next entry, which may also start a new log, and return the updated state.
 
-    ``at`` is the current time according to the witness's own clock.
+    ``at`` is the current time according to the witness's own clock. A witness that drops the outcomes from
+    its state must pass them as ``source``.
 
     Raises:
         QuorumsealError: The entry breaks a rule, so the witness must not cosign a checkpoint that includes
@@ -77,7 +111,9 @@ def append(witness_state: WitnessState, entry: Entry, *, at: datetime) -> Witnes
     require(witness_state.at <= entry.at, "log.time")  # W1
     match entry.type:
         case EntryType.POLICY:
-            witness_state = _adopt_policy(witness_state, entry)
+            witness_state = _adopt_policy(
+                witness_state, entry, source or OutcomeSource.of(witness_state.outcomes)
+            )
         case EntryType.STATEMENT if entry.previous is None:
             witness_state = _apply_request(witness_state, entry)
         case EntryType.STATEMENT | EntryType.COMMIT | EntryType.ABORT:
@@ -97,7 +133,7 @@ def _record(witness_state: WitnessState, entry: Entry, at: datetime) -> WitnessS
     return replace(witness_state, tree=tree, at=entry.at)
 
 
-def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
+def _adopt_policy(witness_state: WitnessState, entry: Entry, source: OutcomeSource) -> WitnessState:
     body, old = read_body(entry, PolicyEntryBody), witness_state.policy
     new = open_policy(body.signed, old.root)
 
@@ -105,24 +141,18 @@ def _adopt_policy(witness_state: WitnessState, entry: Entry) -> WitnessState:
     # inherit every revocation that is still in effect, and every outcome since the last policy entry.
     if new.log.origin != old.log.origin:
         require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
-        active_revocations = {
-            outcome
-            for outcome in witness_state.outcomes
-            if outcome.revocation and outcome.revocation.is_active_at(entry.at)
-        }
         require(
-            {*active_revocations, *witness_state.outcomes[witness_state.settled :]} <= set(body.inherited),
-            "log.outcomes",
+            source.required_in_new_log(witness_state.settled, entry.at) <= set(body.inherited), "log.outcomes"
         )
         return _begin_log(new, body.inherited, entry)
 
     # Outcomes can be added while a policy is being signed, so ``seen`` may lag behind. It must still cover
     # all outcomes before the previous policy entry (W2), which V3 relies on.
-    heads = heads_of(witness_state.outcomes)
     require(new.history == old.lineage, "log.policy")
-    require(new.seen in heads[witness_state.settled :] and not body.inherited, "log.outcomes")
-    _check_good_until(new, heads)
-    return replace(witness_state, policy=new, open={}, opened={}, settled=len(witness_state.outcomes))
+    require(source.is_current(new.seen, witness_state.settled) and not body.inherited, "log.outcomes")
+    if has_new_cutoff(old, new):
+        _check_good_until(new, heads_of(source.load()))
+    return replace(witness_state, policy=new, open={}, opened={}, settled=witness_state.head)
 
 
 def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> WitnessState:
@@ -141,8 +171,13 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
         opened={},
         outcomes=inherited,
         head=heads[-1],
-        settled=len(inherited),
+        settled=heads[-1],
     )
+
+
+def has_new_cutoff(old: Policy, new: Policy) -> bool:
+    """Return whether a policy has a ``good_until`` that was not checked with its predecessor in the same log."""
+    return bool({key.good_until for key in new.revoked_keys} - {key.good_until for key in old.revoked_keys})
 
 
 def _check_good_until(policy: Policy, heads: tuple[str, ...]) -> None:

@@ -56,6 +56,11 @@ def released(product: str, version: str | None = None) -> str:
     return f"released {product} {version.lower()}" if version else f"released {product}"
 
 
+def released_file(product: str, sha256: bytes) -> str:
+    """Return the key for the commit entries of a product's releases that contain a file with this hash."""
+    return f"file {product} {sha256.hex()}"
+
+
 def break_glass(product: str) -> str:
     """Return the key for the commit entries of a product's break-glass releases."""
     return f"break-glass {product}"
@@ -74,6 +79,14 @@ def head(digest: str) -> str:
 def policy(digest: str) -> str:
     """Return the key for the entry that activated the policy with this digest."""
     return f"policy {digest}"
+
+
+def listing(subject: str) -> str:
+    """Return the key for the policy entries that add, drop, or move a key.
+
+    ``subject`` is the key's ID, the digest of its second key, or the name of its owner.
+    """
+    return f"listing {subject}"
 
 
 def origin(name: str) -> str:

@@ -13,12 +13,16 @@ from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.root_chain import SignedPolicy
+from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules import index_keys
 from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.size_limits import policy_bytes
 
 MAX_CACHED_POLICIES: Final = 32
+RELEASE_KEY: Final = "the releases"
+"""The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
 
 
 class LoggedPolicy(Frozen):
@@ -73,6 +77,27 @@ def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
 def all_policies(history: LogHistory) -> list[LoggedPolicy]:
     """Return every policy in the store, oldest first."""
     return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.POLICIES)]
+
+
+def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]:
+    """Return the policies that add, drop, or move the keys of the given subjects, oldest first.
+
+    A subject is a key ID, the digest of a second key, or an owner's name. Every other policy lists those keys
+    as its predecessor did, so the result shows all the ways in which they have ever been listed.
+    """
+    found = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
+    entries = {stored.position: stored.entry for stored in found}
+    return [LoggedPolicy.of(position, entries[position]) for position in sorted(entries)]
+
+
+def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:
+    """Return every root, signing, agent, and release key as (use, name of its owner, key)."""
+    return [
+        *(("root", signer.name, key) for signer in root.signers for key in signer.keys),
+        *(("signing", signer.name, key) for signer in policy.signers for key in signer.keys),
+        *(("agent", agent.name, agent.key) for agent in agent_keys_of(policy)),
+        *(("release", RELEASE_KEY, listed.key) for listed in policy.release_keys),
+    ]
 
 
 def all_logs(history: LogHistory) -> list[LoggedPolicy]:

@@ -87,7 +87,8 @@ def test_the_running_total_matches_the_outcomes_also_after_a_new_log_and_an_upgr
     chain = org.ceremony_state_of(release).chain
     assert len(org.bundle(release)) <= org.state.policy_bytes + sum(len(link.entry.data) for link in chain)
     snapshot = json.loads(write_snapshot(org.state))
-    del snapshot["outcome_bytes"]
+    del snapshot["outcome_bytes"], snapshot["settled_head"]  # An earlier version wrote neither field.
+    snapshot["settled"] = len(org.state.inherited.outcomes)
     assert read_snapshot(canonical_json(snapshot), org.store) == org.state
 
 
