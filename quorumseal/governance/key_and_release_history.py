@@ -18,8 +18,9 @@ that legitimate releases are invalidated. Only two kinds of evidence are accepte
 Without the second kind, a signer who was offline or has a new laptop would invalidate legitimate releases.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from datetime import datetime, timedelta
+from functools import cached_property
 from typing import Final, TypeAlias
 
 from quorumseal.frozen import Frozen
@@ -31,7 +32,13 @@ from quorumseal.rules.cosignatures import VerifiedCosignature, open_cosignature
 from quorumseal.rules.key_blocks import MAX_VOTE_TIME, all_blocks, listed_keys
 from quorumseal.rules.log_state import LogState, outcomes_of
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies, find_first_position
+from quorumseal.rules.policy_lookup import (
+    LoggedPolicy,
+    all_policies,
+    find_first_position,
+    listings_of,
+    policies_changing,
+)
 from quorumseal.rules.policy_settings import agent_keys_of
 
 StoredBefore: TypeAlias = Callable[[datetime], int]
@@ -39,9 +46,7 @@ StoredBefore: TypeAlias = Callable[[datetime], int]
 _COSIGNATURE_PRECISION: Final = timedelta(seconds=1)
 """A cosignature's time is rounded down to a whole second."""
 Owners: TypeAlias = Mapping[str, tuple[str, Key]]
-"""Maps the ID of every key that any policy has listed to the name of its owner and the key itself."""
-RELEASE_KEY: Final = "the releases"
-"""The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
+"""Maps the ID of a key that a policy has listed to the name of its owner and the key itself."""
 UNKNOWN_OWNER: Final = "an unknown owner"
 """The placeholder for the owner of a key that no policy has ever listed."""
 
@@ -87,47 +92,102 @@ class CommitTimes:
         return self._opened[note.position]
 
 
-class PolicyContext(Frozen):
-    """The current state of the log, and the parts of its history that are relevant to a policy change."""
+class PolicyContext(Frozen, dict=True):
+    """The current state of the log, and the parts of its history that are relevant to a policy change.
+
+    Most of the properties read all policies or all releases when they are first used, which takes seconds in
+    an old organization. Use them only to revoke or unblock keys, or to start a new log. For a few keys,
+    ``find_owners`` and ``find_keys_of`` are fast at any age.
+    """
 
     state: LogState
     history: LogHistory
-    outcomes: tuple[Outcome, ...]
-    """All approved requests in order, such as releases and revocations."""
-    heads: tuple[str, ...]
-    """The hash chain over ``outcomes``: ``heads[n]`` is the digest that covers the first n outcomes."""
-    commits: Mapping[str, StoredEntry]
-    """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
-    owners: Owners
-    offline: frozenset[str]
-    """The IDs of all current and former offline keys, as ``offline_key_ids`` returns them."""
-    first_listed: Mapping[str, int]
-    """For each key, the position of the first policy that listed it."""
-    last_listed: Mapping[str, int]
-    """For each key, the position of the last policy that listed it."""
-    blocked_at: Mapping[str, datetime]
-    """For each blocked key, the time of the first vote that led to the block."""
-    reported_stolen: frozenset[str]
-    """The blocked keys that were reported by a key of the same owner. A thief may have made that report."""
-    commit_times: CommitTimes
+    stored_before: StoredBefore
+
+    @cached_property
+    def outcomes(self) -> tuple[Outcome, ...]:
+        """All approved requests in order, such as releases and revocations."""
+        return outcomes_of(self.state, self.history)
+
+    @cached_property
+    def heads(self) -> tuple[str, ...]:
+        """The hash chain over ``outcomes``: ``heads[n]`` is the digest that covers the first n outcomes."""
+        return heads_of(self.outcomes)
+
+    @cached_property
+    def commits(self) -> Mapping[str, StoredEntry]:
+        """The commit entries of all logs, by digest. An inherited outcome has none if its log was lost."""
+        return {stored.entry.digest: stored for stored in self.history.find(index_keys.COMMITS)}
+
+    @cached_property
+    def owners(self) -> Owners:
+        """Every key that was ever listed, with its owner."""
+        return owners_in(all_policies(self.history))
+
+    @cached_property
+    def offline(self) -> frozenset[str]:
+        """The IDs of all current and former offline keys, as ``offline_key_ids`` returns them."""
+        return offline_key_ids(all_policies(self.history))
+
+    @cached_property
+    def listed_at(self) -> Mapping[str, Sequence[int]]:
+        """For each key, the positions of the policies that listed it, oldest first."""
+        positions: dict[str, list[int]] = {}
+        for logged in all_policies(self.history):
+            for key_id in listed_keys(logged.policy, logged.root):
+                positions.setdefault(key_id, []).append(logged.position)
+        return positions
+
+    @cached_property
+    def blocked_at(self) -> Mapping[str, datetime]:
+        """For each blocked key, the time of the first vote that led to the block."""
+        blocks, blocked_at = all_blocks(self.history), {}
+        for key_id in self.state.blocked:
+            times = [logged.entry.at for logged, block in blocks if key_id in block.keys]
+            # Votes that expired without support are ignored. They would date a later theft far too early.
+            blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
+        return blocked_at
+
+    @cached_property
+    def reported_stolen(self) -> frozenset[str]:
+        """The blocked keys that were reported by a key of the same owner, possibly by a thief."""
+        own = (block for _, block in all_blocks(self.history) if block.signer == block.owner)
+        return self.state.blocked & {key_id for block in own for key_id in block.keys}
+
+    @cached_property
+    def _commit_times(self) -> CommitTimes:
+        return CommitTimes(self.history, self.stored_before)
 
     def head_before(self, theft: datetime, stolen: Set[str]) -> str:
         """Return ``good_until`` for stolen keys: the hash of the outcomes that provably predate the theft."""
         distrusted = {*stolen, *(key.id for key in self.state.policy.revoked_keys)}
-        earlier = self.commit_times.commits_before(theft, distrusted)
+        earlier = self._commit_times.commits_before(theft, distrusted)
         counts = (count for count, outcome in enumerate(self.outcomes, 1) if outcome.commit in earlier)
         return self.heads[max(counts, default=0)]
 
 
-def owners_in(history: LogHistory) -> Owners:
-    """Return every signing, offline, agent, and release key that was ever listed, with its owner."""
-    owners: dict[str, tuple[str, Key]] = {}
-    for logged in all_policies(history):
-        policy, signers = logged.policy, (*logged.root.signers, *logged.policy.signers)
-        owners |= {key.id: (signer.name, key) for signer in signers for key in signer.keys}
-        owners |= {key.key.id: (key.name, key.key) for key in agent_keys_of(policy)}
-        owners |= {key.key.id: (RELEASE_KEY, key.key) for key in policy.release_keys}
-    return owners
+def owners_in(policies: Iterable[LoggedPolicy]) -> Owners:
+    """Return every signing, offline, agent, and release key in some policies, with its latest owner."""
+    listings = (listing for logged in policies for listing in listings_of(logged.policy, logged.root))
+    return {key.id: (name, key) for _, name, key in listings}
+
+
+def find_owners(history: LogHistory, key_ids: Set[str]) -> Owners:
+    """Return those of the given keys that were ever listed, each with its latest owner."""
+    owners = owners_in(policies_changing(history, *key_ids))
+    return {key_id: owners[key_id] for key_id in owners.keys() & key_ids}
+
+
+def find_keys_of(history: LogHistory, name: str) -> dict[str, Key]:
+    """Return a signer's current and former keys by ID, except offline keys and keys that changed owners."""
+    named = (
+        listing
+        for logged in policies_changing(history, name)
+        for listing in listings_of(logged.policy, logged.root)
+    )
+    key_ids = {key.id for _, owner, key in named if owner == name}
+    owners = find_owners(history, key_ids - offline_key_ids(policies_changing(history, *key_ids)))
+    return {key_id: key for key_id, (owner, key) in owners.items() if owner == name}
 
 
 def offline_key_ids(policies: Iterable[LoggedPolicy]) -> frozenset[str]:
@@ -135,37 +195,6 @@ def offline_key_ids(policies: Iterable[LoggedPolicy]) -> frozenset[str]:
     logged = list(policies)
     in_roots = frozenset(key.id for adopted in logged for key in adopted.root.keys)
     return in_roots.difference(key.id for adopted in logged for key in adopted.policy.keys)
-
-
-def load_policy_context(state: LogState, history: LogHistory, stored_before: StoredBefore) -> PolicyContext:
-    """Build the context from a verified log. ``stored_before`` tells when the replica stored its entries."""
-    # Votes that expired without support are ignored. They would otherwise date a later theft far too early.
-    blocks = [(logged.entry.at, block) for logged, block in all_blocks(history)]
-    blocked_at = {}
-    for key_id in state.blocked:
-        times = [at for at, block in blocks if key_id in block.keys]
-        blocked_at[key_id] = min(at for at in times if times[-1] - at < MAX_VOTE_TIME)
-    reported = {key_id for _, block in blocks if block.signer == block.owner for key_id in block.keys}
-    first_listed: dict[str, int] = {}
-    last_listed: dict[str, int] = {}
-    for adopted in all_policies(history):
-        listed = dict.fromkeys(listed_keys(adopted.policy, adopted.root), adopted.position)
-        first_listed, last_listed = listed | first_listed, last_listed | listed
-    outcomes = outcomes_of(state, history)
-    return PolicyContext(
-        state=state,
-        history=history,
-        outcomes=outcomes,
-        heads=heads_of(outcomes),
-        commits={stored.entry.digest: stored for stored in history.find(index_keys.COMMITS)},
-        owners=owners_in(history),
-        offline=offline_key_ids(all_policies(history)),
-        first_listed=first_listed,
-        last_listed=last_listed,
-        blocked_at=blocked_at,
-        reported_stolen=state.blocked & reported,
-        commit_times=CommitTimes(history, stored_before),
-    )
 
 
 def hybrid_keys_of(policy: Policy, root: Root) -> list[Key]:
@@ -180,7 +209,9 @@ def reuses_second_key(keys: Iterable[Key], context: PolicyContext) -> bool:
     Revoking a key's ID does not stop its second key from being paired with another key. A thief who has the
     second key would then need to forge only a classical signature.
     """
-    adopted = all_policies(context.history)
+    current = {key.id: key.mldsa44 for key in hybrid_keys_of(context.state.policy, context.state.root)}
+    changed = {(key.id, key.mldsa44) for key in keys if key.mldsa44 and key.mldsa44 != current.get(key.id)}
+    adopted = policies_changing(context.history, *(subject for pair in changed for subject in pair))
     earlier = [key for logged in adopted for key in hybrid_keys_of(logged.policy, logged.root)]
     newest, used = {key.id: key.mldsa44 for key in earlier}, {key.mldsa44 for key in earlier}
-    return any(key.mldsa44 in used and key.mldsa44 != newest.get(key.id) for key in keys)
+    return any(second in used and second != newest.get(key_id) for key_id, second in changed)

@@ -16,7 +16,8 @@ from quorumseal.kernel.policy import Action, LogConfig, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.root_chain import open_chain
 from quorumseal.kernel.signers import Key
-from quorumseal.rules.policy_lookup import all_policies
+from quorumseal.rules import index_keys
+from quorumseal.rules.policy_lookup import load_policy
 from quorumseal.rules.proposals import Proposal
 
 
@@ -54,7 +55,8 @@ def warn_of_classical_signatures(
             yield notice("classical_completion")
             break
     # A forger could have inserted the active policy, which hybrid signatures would now endorse (limit 16).
-    previous_root = all_policies(context.history)[-2:][0].root
+    previous = context.history.find(index_keys.POLICIES, newest=2)[0]
+    previous_root = load_policy(context.history, previous.entry.policy).root
     if _can_administer(root, _is_hybrid) and not open_chain(state.signed, previous_root.digest)[1]:
         yield notice("classical_predecessor")
 

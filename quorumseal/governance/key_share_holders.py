@@ -17,6 +17,8 @@ from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.policy_settings import (
     EVERYONE,
     AgentKey,
@@ -92,12 +94,8 @@ def check_share_threshold(names: frozenset[str], needed: int, policy: Policy) ->
         raise invalid("passkey_users_hold_key", count=count, minimum=count + 1)
 
 
-def find_holder_warnings(earlier: Sequence[Policy], policy: Policy) -> Iterator[PolicyNotice]:
-    """Yield warnings about the key share holders of a proposed policy, if they or their agents change.
-
-    ``earlier`` contains all adopted policies in order, ending with the current policy.
-    """
-    current = earlier[-1]
+def find_holder_warnings(current: Policy, policy: Policy, history: LogHistory) -> Iterator[PolicyNotice]:
+    """Yield warnings about the key share holders of a proposed policy, if they or their agents change."""
     was, holders = require_settings(current).holders, require_settings(policy).holders
     if holders is None or (was == holders and not find_new_agents(current, policy)):
         return
@@ -108,6 +106,7 @@ def find_holder_warnings(earlier: Sequence[Policy], policy: Policy) -> Iterator[
         yield notice("low_share_threshold", threshold=holders.needed, approvals=approvals)
     if was is None or was.key != holders.key:
         return
+    earlier = [logged.policy for logged in all_policies(history)]
     if not all(map(has_readable_settings, earlier)):
         yield notice("earlier_holders_unknown")
     departed, lowest_threshold = find_old_shares([*earlier, policy], holders.key)

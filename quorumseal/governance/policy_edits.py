@@ -15,7 +15,12 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, field, replace
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_and_release_history import RELEASE_KEY, PolicyContext, reuses_second_key
+from quorumseal.governance.key_and_release_history import (
+    PolicyContext,
+    find_keys_of,
+    find_owners,
+    reuses_second_key,
+)
 from quorumseal.governance.policy_config import PolicyConfig
 from quorumseal.governance.proposal_builder import DraftBase, Keyring, draft, keyring_of
 from quorumseal.governance.proposal_checks import check_confirmed_keys
@@ -24,6 +29,7 @@ from quorumseal.governance.satisfiability import check_policy_config
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.rules.key_blocks import listed_keys
+from quorumseal.rules.policy_lookup import RELEASE_KEY
 from quorumseal.rules.policy_settings import EVERYONE, KeyShareHolders
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.rules.statement_notes import require_readable
@@ -118,7 +124,7 @@ def draft_change(
         old, signing=signing, agents=agents, revoked=_revoke(revoking, options.since, context, at)
     )
     keyring = replace(keyring, holders=options.holders or old.holders)
-    base = DraftBase(root=state.root, history=state.policy.lineage, seen=context.heads[-1])
+    base = DraftBase(root=state.root, history=state.policy.lineage, seen=state.witness_state.head)
     proposal = draft(
         config, keyring, base, unblocks=unblocked - revoking, renews_root=options.renew_root, at=at
     )
@@ -217,7 +223,7 @@ def _keys_to_revoke(
     for name, agent in old.agents.items():
         if any(key.id in revoking for key in old.signing.get(name, ())[:1]):
             revoking.add(agent.id)
-    return frozenset(revoking | _earlier_keys(revoking, context))
+    return frozenset(revoking | _earlier_keys(revoking, context) if revoking else ())
 
 
 def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
@@ -227,14 +233,14 @@ def _earlier_keys(stolen: Set[str], context: PolicyContext) -> set[str]:
     time that is too late. Keys that outlived the stolen keys are excluded, because they may belong to the
     replacement laptop. A passkey or offline key is on a separate device, so its theft affects no other key.
     """
-    policy, last_listed = context.state.policy, context.last_listed
+    policy, listed_at = context.state.policy, context.listed_at
     newest_stolen: dict[str, int] = {}
     for key_id in (stolen & context.owners.keys()) - context.offline:
         name, key = context.owners[key_id]
         if name != RELEASE_KEY and not key.is_passkey:
-            newest_stolen[name] = max(last_listed[key_id], newest_stolen.get(name, 0))
+            newest_stolen[name] = max(listed_at[key_id][-1], newest_stolen.get(name, 0))
     affected = ((key_id, name) for key_id, (name, _) in context.owners.items() if name in newest_stolen)
-    earlier = {key_id for key_id, name in affected if last_listed[key_id] <= newest_stolen[name]}
+    earlier = {key_id for key_id, name in affected if listed_at[key_id][-1] <= newest_stolen[name]}
     return earlier - context.offline - listed_keys(policy, context.state.root)
 
 
@@ -273,26 +279,28 @@ def _choose(
     is one that would remove the second key from a listed key, unless the signer is named, because the
     coordinator could replay it from the time before that key became hybrid.
     """
-    own = {key.id for key in old.keys_of(name)} - revoking
-    former = {key_id for key_id, (owner, _) in context.owners.items() if owner == name} - context.offline
+    pending = [enrollment for enrollment in enrollments if enrollment.name == name and enrollment.key]
+    if not pending:
+        return None
+    own, former = {key.id for key in old.keys_of(name)} - revoking, find_keys_of(context.history, name)
+    mentioned = {key.id for enrollment in pending for key in (*enrollment.keys, enrollment.voucher)}
+    known = find_owners(context.history, mentioned).keys()
     is_named = name in options.add or name not in old.signing
-    had_agent = any(not context.owners[key_id][1].is_passkey for key_id in former)
+    had_agent = any(not key.is_passkey for key in former.values())
     has_no_signing_key = bool(former) and not old.signing.get(name)
     has_no_agent_key = had_agent and name not in old.agents
     lacks_keys = _has_lost(name, old, revoking) or has_no_signing_key or has_no_agent_key
-    allowed = former if is_named else own
-    barred = {*revoking, *(key.id for key in old.revoked), *(context.owners.keys() - allowed)}
+    allowed = former.keys() if is_named else own
+    barred = {*revoking, *(key.id for key in old.revoked), *(known - allowed)}
     hybrid = {key.id for key in old.keys_of(name) if key.is_hybrid and not is_named}
     candidates: dict[tuple[Key, ...], Enrollment] = {}
-    for enrollment in enrollments:
-        if enrollment.name != name or enrollment.key is None:
-            continue
+    for enrollment in pending:
         is_downgrade = any(key.id in hybrid and not key.is_hybrid for key in enrollment.keys)
         if is_downgrade or reuses_second_key(enrollment.keys, context):
             continue
         key_ids, voucher = {key.id for key in enrollment.keys}, enrollment.voucher
         is_vouched = voucher in old.signing.get(name, ()) and voucher.id in own
-        is_invited = voucher.id not in context.owners and (is_named or lacks_keys)
+        is_invited = voucher.id not in known and (is_named or lacks_keys)
         is_listed = {*enrollment.keys} <= {*old.keys_of(name)}
         if (is_vouched or is_invited) and not key_ids & barred and not is_listed:
             candidates[enrollment.keys] = enrollment

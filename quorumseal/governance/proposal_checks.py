@@ -76,12 +76,11 @@ def check_change(proposal: Proposal, context: PolicyContext, *, at: datetime) ->
         root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
     )
     _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), base, at=at)
-    heads = context.heads
-    good_until = {key.id: heads.index(key.good_until) for key in policy.revoked_keys}
+    good_until = {key.id: key.good_until for key in policy.revoked_keys}
     if len(good_until) < len(policy.revoked_keys):
         raise unsafe("key_revoked_twice")
-    for revoked_key in state.policy.revoked_keys:
-        if good_until.get(revoked_key.id, len(heads)) > heads.index(revoked_key.good_until):
+    for changed in set(state.policy.revoked_keys) - set(policy.revoked_keys):
+        if good_until.get(changed.id) not in context.heads[: context.heads.index(changed.good_until) + 1]:
             raise unsafe("revocation_weakened")
     if reuses_second_key(hybrid_keys_of(policy, proposal.root or state.root), context):
         raise unsafe("second_key_reused")

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from quorumseal.frozen import Frozen, replace
-from quorumseal.governance.key_and_release_history import UNKNOWN_OWNER, PolicyContext
+from quorumseal.governance.key_and_release_history import UNKNOWN_OWNER, PolicyContext, find_owners
 from quorumseal.governance.key_share_holders import find_holder_warnings
 from quorumseal.governance.policy_config import SignerThreshold, offline_keys_of
 from quorumseal.governance.policy_diff import compare_policies
@@ -25,7 +25,6 @@ from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.rules.ceremony_state import load_ceremony
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.policy_settings import agent_keys_of, unblocks_of
 from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
 from quorumseal.rules.release_validity import Validity, validity_of
@@ -63,8 +62,10 @@ def review_change(
     invalidated = tuple(committed_at)
     unproven = tuple(release for release in invalidated if since and committed_at[release] < since)
     existing_warnings = find_warnings(state.root, state.policy, at=at)
+    changed = {key.id for key in {*state.policy.revoked_keys} ^ {*policy.revoked_keys}}
+    owners = find_owners(context.history, changed | unblocks_of(policy))
     return ProposalReview(
-        differences=compare_policies(state.root, state.policy, root, policy, context.owners),
+        differences=compare_policies(state.root, state.policy, root, policy, owners),
         consequences=(*_revocation_effects(policy, context), *_log_effects(proposal, context)),
         warnings=(
             *(describe_retirement(proposal, context) if retires else ()),
@@ -75,7 +76,7 @@ def review_change(
             *_warn_of_keys_added_since_theft(policy, context),
             *_warn_of_lost_hybrid_keys(root, policy, state),
             *(notice("signed_with_blocked_key", name=name) for name in blocked_signers_of(proposal, state)),
-            *find_holder_warnings([logged.policy for logged in all_policies(context.history)], policy),
+            *find_holder_warnings(state.policy, policy, context.history),
             *(warning for warning in find_warnings(root, policy, at=at) if warning not in existing_warnings),
         ),
         unknowns=tuple(_unknowns(root, policy, state)),
@@ -162,9 +163,8 @@ def _revocation_effects(policy: Policy, context: PolicyContext) -> Iterator[Poli
 
 def _invalidated_releases(policy: Policy, context: PolicyContext, at: datetime) -> dict[str, datetime]:
     """Return the releases that a policy would invalidate, with the log's date for each commit entry."""
-    state, total = context.state, len(context.outcomes)
-    unaffected = min(_newly_revoked(policy, context), default=total)
-    affected = _commits_of(context.outcomes[unaffected:], context)
+    state, counts = context.state, _newly_revoked(policy, context)
+    affected = _commits_of(context.outcomes[min(counts) :], context) if counts else []
     new_state = replace(state, witness_state=replace(state.witness_state, policy=policy))
     return {
         f"{ceremony.request.product}@{ceremony.request.version}": ceremony.chain[-1].entry.at
@@ -188,13 +188,14 @@ def _warn_of_lost_bundles(policy: Policy, context: PolicyContext, at: datetime) 
 def _warn_of_keys_added_since_theft(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Warn about a victim's remaining keys that a thief could have enrolled by using the stolen key."""
     before, after = keyring_of(context.state.policy), keyring_of(policy)
-    first_listed = context.first_listed
     for count, victims in sorted(_newly_revoked(policy, context).items()):
         last_good = [logged.position for logged in _commits_of(context.outcomes[:count], context)[-1:]]
         for name in sorted(after.signing.keys() & victims):
-            joined = min(first_listed[key] for key, (owner, _) in context.owners.items() if owner == name)
+            joined = min(
+                context.listed_at[key][0] for key, (owner, _) in context.owners.items() if owner == name
+            )
             for key in after.keys_of(name):
-                if key in before.keys_of(name) and first_listed[key.id] > max([joined, *last_good]):
+                if key in before.keys_of(name) and context.listed_at[key.id][0] > max([joined, *last_good]):
                     yield notice("key_added_since_theft", name=name, key=key)
 
 
@@ -226,14 +227,15 @@ def _log_effects(proposal: Proposal, context: PolicyContext) -> Iterator[PolicyN
 
 def _warn_of_suspect_keys(policy: Policy, context: PolicyContext) -> Iterator[PolicyNotice]:
     """Warn about blocked keys that the policy does not revoke, and about former keys that it lists again."""
-    state = context.state
-    if owners := {context.owners[key][0] for key in context.owners.keys() & unresolved_blocks(policy, state)}:
+    state, history = context.state, context.history
+    if owners := {owner for owner, _ in find_owners(history, unresolved_blocks(policy, state)).values()}:
         yield notice("blocked_keys_not_revoked", owners=owners)
     before, after = keyring_of(state.policy), keyring_of(policy)
     for name in after.signing:
         for key in after.keys_of(name):
-            if key.id in context.owners and all(key.id != own.id for own in before.keys_of(name)):
-                yield notice("key_reused", name=name, former_owner=context.owners[key.id][0], key=key)
+            if all(key.id != own.id for own in before.keys_of(name)):
+                for former_owner, _ in find_owners(history, {key.id}).values():
+                    yield notice("key_reused", name=name, former_owner=former_owner, key=key)
 
 
 def new_offline_keys(root: Root, policy: Policy, state: LogState) -> list[tuple[str, Key]]:

@@ -176,7 +176,7 @@ def _begin_log(policy: Policy, inherited: tuple[Outcome, ...], entry: Entry) -> 
 
 
 def has_new_cutoff(old: Policy, new: Policy) -> bool:
-    """Return whether a policy has a ``good_until`` that was not checked with its predecessor in the same log."""
+    """Return whether a policy has a ``good_until`` that was not checked with its predecessor."""
     return bool({key.good_until for key in new.revoked_keys} - {key.good_until for key in old.revoked_keys})
 
 

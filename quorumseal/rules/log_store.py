@@ -7,7 +7,7 @@ saves entries by position, and looks them up by the labels that it was given (se
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Protocol
 
 from quorumseal.frozen import Frozen
@@ -46,6 +46,15 @@ class LogHistory(Protocol):
             newest: If given, return at most this many entries, taken from the end of the matches.
             before: If given, consider only entries whose position is lower than this.
         """
+
+
+def find_backward(
+    history: LogHistory, label: str, *, after: int = -1, before: int | None = None
+) -> Iterator[StoredEntry]:
+    """Yield the entries that have a label and lie between two positions, newest first, reading on demand."""
+    while (found := history.find(label, newest=1, before=before)) and found[0].position > after:
+        yield found[0]
+        before = found[0].position
 
 
 class LogStore(LogHistory, Protocol):

@@ -15,7 +15,7 @@ from types import MappingProxyType
 from quorumseal.cli.prompts import confirm
 from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_and_release_history import PolicyContext, load_policy_context
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.key_kinds import warn_of_classical_signatures
 from quorumseal.governance.policy_config import offline_keys_of
 from quorumseal.governance.policy_edits import assumed_theft_time
@@ -89,7 +89,8 @@ def read_policy_context(agent: Agent) -> PolicyContext:
 
     This must also work if the coordinator's log is lost or rolled back, since a new log needs a proposal.
     """
-    return load_policy_context(agent.sync_if_possible(), agent.history, agent.replica.count_stored_before)
+    state = agent.sync_if_possible()
+    return PolicyContext(state=state, history=agent.history, stored_before=agent.replica.count_stored_before)
 
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
@@ -165,7 +166,7 @@ def show_and_sign(
     """
     state, screen = context.state, open_screen(as_json=as_json)
     revoked = {key.id for key in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
-    is_assumed = bool(revoked - context.offline) and not (
+    is_assumed = bool(revoked and revoked - context.offline) and not (
         since or sponsors_of(proposal, state) or is_retirement(proposal, context)
     )
     theft = assumed_theft_time(revoked, context, at=now()) if is_assumed else since

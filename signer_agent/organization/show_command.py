@@ -8,7 +8,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.consumer.trust_context import saved_status_path
 from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.frozen import replace
-from quorumseal.governance.key_and_release_history import owners_in
+from quorumseal.governance.key_and_release_history import find_owners
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_file_writer import write_policy_config
 from quorumseal.governance.policy_warnings import find_warnings
@@ -183,7 +183,8 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
 
 
 def _list_keys(agent: Agent, state: LogState) -> list[tuple[str, str]]:
-    return list_keys(state.root, state.policy, state.blocked, owners_in(agent.history))
+    owners = find_owners(agent.history, {key.id for key in state.policy.revoked_keys})
+    return list_keys(state.root, state.policy, state.blocked, owners)
 
 
 def _blocked_names(state: LogState) -> list[str]:

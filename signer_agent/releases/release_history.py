@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looks up a product's earlier releases in the agent's copy of the log."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from quorumseal.kernel.policy import Action
@@ -14,7 +14,8 @@ from quorumseal.rules.ceremony_state import (
     find_ceremonies,
     load_ceremony,
 )
-from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.key_blocks import listed_keys
+from quorumseal.rules.log_store import LogHistory, StoredEntry, find_backward
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
@@ -73,12 +74,11 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
     Revoked versions and expired break-glass releases are excluded.
     """
     hashes, sharing = {subject.digest.sha256 for subject in request.artifacts}, {}
-    for commit in _with_progress(
-        list(agent.history.find(index_keys.released(request.product))) if hashes else []
-    ):
+    labels = (index_keys.released_file(request.product, sha256) for sha256 in hashes)
+    for commit in _with_progress(commit for label in labels for commit in agent.history.find(label)):
         other = approved_request(agent.history, commit)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
-        if shared and other.version != request.version:
+        if other.version != request.version:
             condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
             if condition not in (Validity.REVOKED, Validity.LAPSED):
                 sharing[other.version] = shared
@@ -94,14 +94,14 @@ def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
 
 def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
     """Return every release that is invalid because it depends on a revoked key."""
-    history, revoked = agent.history, agent.state.policy.revoked_keys
-    if not revoked:
-        return []
-    # Only releases after a key's last trusted commit entry can be affected. If that entry is not found, the
-    # key was trusted only up to the start of this log or into an earlier log, so all releases are checked.
-    good = [history.find(index_keys.head(key.good_until), newest=1) for key in revoked]
-    since = min(found[0].position if found else -1 for found in good)
-    commits = [stored for stored in history.find(index_keys.COMMITS) if stored.position > since]
+    history, state, commits = agent.history, agent.state, list[StoredEntry]()
+    listed = listed_keys(state.policy, state.root)
+    for key in state.policy.revoked_keys:
+        # A key affects only the releases after its last trusted commit entry, and before a policy dropped it.
+        good = history.find(index_keys.head(key.good_until), newest=1)
+        dropped = () if key.id in listed else history.find(index_keys.listing(key.id), newest=1)
+        after, before = good[0].position if good else -1, dropped[0].position if dropped else None
+        commits += find_backward(history, index_keys.COMMITS, after=after, before=before)
     requests = (approved_request(history, stored) for stored in _with_progress(commits))
     invalidated = {release: find_invalidated(agent, release) for release in map(ReleaseId.of, requests)}
     return [ceremony for ceremony in invalidated.values() if ceremony is not None]
@@ -111,9 +111,11 @@ def _validity_of(agent: Agent, ceremony: CeremonyState) -> Validity:
     return validity_of(ceremony, agent.state, agent.history, at=now()).condition
 
 
-def _with_progress(commits: list[StoredEntry]) -> Iterator[StoredEntry]:
+def _with_progress(found: Iterable[StoredEntry]) -> Iterator[StoredEntry]:
+    """Yield each entry once, oldest first, and show the progress."""
+    commits = sorted({commit.position: commit for commit in found}.items())
     progress = count_meter("Checking other releases")
-    for done, commit in enumerate(commits):
+    for done, (_, commit) in enumerate(commits):
         progress(done, len(commits))
         yield commit
     progress(len(commits), len(commits))

@@ -16,6 +16,7 @@ from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import approved_request, load_ceremony
 from quorumseal.rules.delivery import RETRY_DELAY, Delivery, DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.log_state import revocations_of
+from quorumseal.rules.log_store import find_backward
 from quorumseal.rules.policy_settings import Target
 from quorumseal.rules.receipts import MAX_REQUEST_AGE
 from quorumseal.rules.release_validity import applicable_revocations
@@ -129,7 +130,7 @@ class _Worker:
         if all(commit.position <= self._position for commit in history.find(label, newest=1)):
             return
         revocations, at = revocations_of(state, history, target.product), now()
-        for commit in (commit for commit in history.find(label) if commit.position > self._position):
+        for commit in reversed([*find_backward(history, label, after=self._position)]):
             request, self._position = approved_request(history, commit), commit.position
             if at <= request.signed_at + MAX_REQUEST_AGE or applicable_revocations(
                 request, revocations, at=at

@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_first_policy
-from quorumseal.governance.key_and_release_history import PolicyContext, load_policy_context
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.report_types import PolicyError
@@ -100,7 +100,7 @@ class OrgFromPolicyFile(InMemoryOrg):
     @property
     def memory(self) -> PolicyContext:
         """The context of a signer with a new laptop, whose only evidence of past times is from witnesses."""
-        return load_policy_context(self.state, self.store, lambda _: 0)
+        return PolicyContext(state=self.state, history=self.store, stored_before=lambda _: 0)
 
     def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
         config = policy_config_of(self.state.root, self.state.policy)

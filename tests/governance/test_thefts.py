@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.governance.bootstrap import draft_log_change
 from quorumseal.governance.fingerprints import fingerprint
-from quorumseal.governance.key_and_release_history import load_policy_context
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.policy_config import policy_config_of
 from quorumseal.governance.policy_edits import PolicyEditOptions, draft_change
 from quorumseal.governance.proposal_checks import check_change, check_since
@@ -220,7 +220,7 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
     org.release(witness="carol")
     size = org.state.size
     org.wait(DAY)
-    online = load_policy_context(org.state, org.store, lambda _: size)
+    online = PolicyContext(state=org.state, history=org.store, stored_before=lambda _: size)
     proposal = draft_change(
         policy_config_of(org.state.root, org.state.policy),
         PolicyEditOptions(revoke=names("carol"), since=org.now),

@@ -70,7 +70,8 @@ class OrganizationView:
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
     """Yield a note for each policy, oldest first. Sensitive changes and new logs are marked as warnings."""
-    policies, owners = all_policies(history), owners_in(history)
+    policies = all_policies(history)
+    owners = owners_in(policies)
     first = policies[0]
     created = f"{_signers(first)} created the organization {first.root.organisation}"
     yield AuditNote(at=first.entry.at, mark=Severity.FACT, says=created)

@@ -18,7 +18,7 @@ from google.protobuf.json_format import MessageToDict, Parse, ParseError
 
 from quorumseal.artifacts.sidecars import write_sidecars
 from quorumseal.errors import QuorumsealError
-from quorumseal.governance.key_and_release_history import load_policy_context
+from quorumseal.governance.key_and_release_history import PolicyContext
 from quorumseal.governance.proposal_checks import check_change, check_first_policy, check_sponsored
 from quorumseal.governance.proposal_review import review_change
 from quorumseal.kernel.documents import write_payload
@@ -134,7 +134,9 @@ def _fetch(agent: Agent) -> None:
 def _review_pending(agent: Agent) -> None:
     pending, policy_context = (
         agent.transport.get_pending(),
-        load_policy_context(agent.state, agent.history, agent.replica.count_stored_before),
+        PolicyContext(
+            state=agent.state, history=agent.history, stored_before=agent.replica.count_stored_before
+        ),
     )
     check_shown(*pending.invited)
     for enrolled in open_enrollments(pending, policy_context.state):
