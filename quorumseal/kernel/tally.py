@@ -13,7 +13,6 @@ from quorumseal.frozen import Frozen
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy, Rule
 from quorumseal.kernel.quorum import RoleRequirement, count_seats, fill_seats
-from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
 
 MIN_NON_PASSKEY_APPROVERS: Final = 2
@@ -97,11 +96,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     def seats_of(requirement: RoleRequirement) -> RoleTally:
         one_more = _add_passkeys({**own, _EXTRA_APPROVER: {requirement.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
-        members = {
-            signer.name
-            for signer in policy.signers
-            if requirement.role in signer.roles and _can_sign(signer, rule)
-        }
+        members = policy.who_can_sign(requirement.role, allow_passkeys=rule.action is not Action.BREAK_GLASS)
         return RoleTally(
             role=requirement.role,
             threshold=requirement.threshold,
@@ -184,10 +179,6 @@ def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule
     unchecked = {requirement.role for requirement in rule.quorum if requirement.checks} - checked
     added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in by_passkey.items()}
     return {**own, **added}
-
-
-def _can_sign(signer: Signer, rule: Rule) -> bool:
-    return any(not key.is_passkey or rule.action is not Action.BREAK_GLASS for key in signer.keys)
 
 
 def _sorted(names: Iterable[str]) -> tuple[str, ...]:

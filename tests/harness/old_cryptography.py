@@ -9,6 +9,8 @@ from unittest.mock import Mock
 
 from cryptography.exceptions import UnsupportedAlgorithm
 
+from quorumseal.proofs.signatures import mldsa44
+
 OLD_VERSION, OLD_OPENSSL = "no mldsa module", "UnsupportedAlgorithm"
 DEFECTS: Final = (OLD_VERSION, OLD_OPENSSL)
 _MODULE: Final = "cryptography.hazmat.primitives.asymmetric.mldsa"
@@ -21,6 +23,7 @@ def without_mldsa(defect: str) -> Iterator[None]:
     module = Mock(
         MLDSA44PublicKey=Mock(from_public_bytes=refuse), MLDSA44PrivateKey=Mock(from_seed_bytes=refuse)
     )
+    mldsa44._load_verifier.cache_clear()  # An old library would never have loaded these keys.
     # Restoring all of sys.modules would also unload every module that was imported in the meantime.
     real = sys.modules.pop(_MODULE, None)
     sys.modules[_MODULE] = None if defect == OLD_VERSION else module  # type: ignore[assignment]

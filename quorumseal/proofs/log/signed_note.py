@@ -6,9 +6,9 @@ A signed note consists of a text, an empty line, and signature lines of the form
 unless serializing it again produces the same bytes.
 """
 
-import re
 from base64 import b64decode, b64encode
 from collections.abc import Iterable
+from functools import lru_cache
 from hashlib import sha256
 from typing import Final
 
@@ -26,7 +26,7 @@ _ED25519: Final = b"\x01"
 """The signature type of a plain signature of the note's text."""
 KEY_ID_SIZE: Final = 4
 _EM_DASH: Final = "\u2014"
-_CONTROLS: Final = re.compile(r"[\x00-\x09\x0b-\x1f]")
+_CONTROLS: Final = bytes(range(0x20)).replace(b"\n", b"")
 
 
 def note_key_id(name: str, key: PublicKey, *, kind: bytes = _ED25519) -> bytes:
@@ -68,7 +68,8 @@ def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> str:
     return text
 
 
-def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
+@lru_cache(maxsize=4)  # The checks of the log's signature and of the cosignatures each split the same note.
+def split_note(note: bytes) -> tuple[str, tuple[tuple[str, bytes], ...]]:
     """Split a note into its text and its unverified signatures, each as (key name, key ID || signature)."""
     if len(note) > MAX_NOTE_BYTES:
         raise ProofError(f"a signed note can have at most {MAX_NOTE_BYTES} bytes")
@@ -76,11 +77,11 @@ def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
         whole = note.decode()
         text, tail = whole.rsplit("\n\n", 1)
         lines = tail.removesuffix("\n").split("\n")
-        signatures = [*map(_read_signature_line, lines)]
+        signatures = tuple(map(_read_signature_line, lines))
     except ValueError:
         raise ProofError("this is not a signed note") from None
     canonical = f"{text}\n\n" + "".join(signature_line(name, blob) for name, blob in signatures)
-    if canonical != whole or _CONTROLS.search(whole):
+    if canonical != whole or note.translate(None, _CONTROLS) != note:
         raise ProofError("this is not a signed note in canonical form")
     if len(set(lines)) < len(lines) or len(lines) > MAX_SIGNATURES:
         raise ProofError(f"a signed note can have at most {MAX_SIGNATURES} signatures, with no duplicates")

@@ -7,6 +7,7 @@ its signatures.
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import lru_cache
 from typing import Final
 
 from quorumseal.errors import BadSignatureError, UnsupportedLibraryError
@@ -14,18 +15,25 @@ from quorumseal.errors import BadSignatureError, UnsupportedLibraryError
 RAW_BYTES: Final = 1312
 SIGNATURE_BYTES: Final = 2420
 SEED_BYTES: Final = 32
+_MAX_CACHED_KEYS: Final = 256
 
 
 def verify(raw: bytes, signature: bytes, message: bytes) -> None:
     """Raise ``BadSignatureError`` unless the public key ``raw`` made ``signature`` over ``message``."""
+    from cryptography.exceptions import InvalidSignature
+
+    try:
+        _load_verifier(raw)(signature, message)
+    except (InvalidSignature, ValueError):
+        raise BadSignatureError("the ML-DSA signature is invalid for this key and message") from None
+
+
+@lru_cache(maxsize=_MAX_CACHED_KEYS)
+def _load_verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
     with _requiring_support():
-        from cryptography.exceptions import InvalidSignature
         from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PublicKey
 
-        try:
-            MLDSA44PublicKey.from_public_bytes(raw).verify(signature, message)
-        except (InvalidSignature, ValueError):
-            raise BadSignatureError("the ML-DSA signature is invalid for this key and message") from None
+        return MLDSA44PublicKey.from_public_bytes(raw).verify
 
 
 def open_seed(seed: bytes) -> tuple[bytes, Callable[[bytes], bytes]]:

@@ -21,7 +21,7 @@ _NAME: Final = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,62}[a-z0-9])?")
 _ORIGIN: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._/:~-]{0,126}[A-Za-z0-9])?")
 _VERSION: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,63}")
 _ADDRESS: Final = re.compile(r"[!-~]{1,2048}")
-_INSTANT: Final = re.compile(r"2[0-9]{3}-[0-9]{2}-[0-9]{2}T[0-2][0-9]:[0-9]{2}:[0-9]{2}\.[0-9]{3}Z")
+_INSTANT: Final = re.compile(r"2[0-9]{3}-[0-9]{2}-[0-9]{2}T([01][0-9]|2[0-3]):[0-9]{2}:[0-9]{2}\.[0-9]{3}Z")
 _NOT_IN_PATHS: Final = re.compile(r"[\x00-\x1f\x7f-\x9f\\]")
 MAX_PATH_BYTES: Final = 512
 
@@ -73,8 +73,8 @@ def check_artifact_name(text: str) -> str:
 def read_instant(text: str) -> datetime:
     """Parse a timestamp, which must be in UTC with exactly three fractional digits."""
     with suppress(ValueError):
-        if _INSTANT.fullmatch(text) and format_timestamp(at := datetime.fromisoformat(text)) == text:
-            return at
+        if _INSTANT.fullmatch(text):  # The pattern excludes the hour 24, which Python 3.14 would accept.
+            return datetime.fromisoformat(text)
     raise FormatError(f"expected a timestamp such as 2026-11-20T14:07:00.000Z, got {quoted(text)}")
 
 
