@@ -110,7 +110,7 @@ class CoordinatorHost:
         with self._writer.storage.reading() as transaction:
             found = transaction.read_entries(start, start + _ENTRIES_PER_READ, max_bytes=MAX_DOCUMENT_BYTES)
         entries = map(read_entry, found)
-        return [StoredEntry(position=start + index, entry=entry) for index, entry in enumerate(entries)]
+        return [StoredEntry.of(start + index, entry) for index, entry in enumerate(entries)]
 
     def renew_status(self, max_age: timedelta) -> None:
         self._writer.run(lambda batch: batch.state_machine.refresh_status(max_age)).result()

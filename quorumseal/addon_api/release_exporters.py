@@ -146,7 +146,7 @@ def releases_affected_since(position: int, state: LogState, history: LogHistory)
     for product in products:  # A revocation applies to the same files in every version (V6).
         yield from find_ceremonies(history, index_keys.released(product))
     for before in history.find(index_keys.POLICIES, newest=1, before=position):
-        old, new = LoggedPolicy.of(before.position, before.entry).policy, state.policy
+        old, new = LoggedPolicy.of(before).policy, state.policy
         has_other_keys = (old.revoked_keys, old.release_keys) != (new.revoked_keys, new.release_keys)
         if has_other_keys or old.log.origin != new.log.origin:
             cases = find_ceremonies(history, index_keys.COMMITS)

@@ -25,7 +25,7 @@ from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 from quorumseal.rules import index_keys
 from quorumseal.rules.cosignatures import open_cosignature
 from quorumseal.rules.log_store import LogHistory, StoredEntry
-from quorumseal.rules.policy_lookup import load_policy
+from quorumseal.rules.policy_lookup import policy_with_digest
 from quorumseal.rules.statement_checks import read_declaration
 from quorumseal.rules.statement_notes import (
     Extension,
@@ -164,7 +164,7 @@ def load_ceremony(history: LogHistory, request: str, *, before: int | None = Non
     """
     found = history.find(index_keys.ceremony(request), before=before)
     require(bool(found), "ceremony.unknown", request=request)
-    policy = load_policy(history, found[0].entry.policy).policy
+    policy = policy_with_digest(history, found[0].entry.policy)
     return reduce(_apply_entry, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
 
 

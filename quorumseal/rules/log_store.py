@@ -7,19 +7,43 @@ saves entries by position, and looks them up by the labels that it was given (se
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Protocol
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import Final, Protocol
 
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.entries import Entry
+from quorumseal.kernel.entries import Entry, read_entry
 
 
-class StoredEntry(Frozen):
-    """A log entry and its position in a store."""
+class StoredEntry:
+    """A verified log entry and its position in a store.
 
-    position: int
-    """The zero-based position, which keeps counting across all of the organization's logs."""
-    entry: Entry
+    The entry is parsed on first use, because many lookups need only a position or a digest, and the first
+    entry of a log can have megabytes. A store passes ``read`` to report damaged data in its own way.
+    """
+
+    def __init__(self, position: int, data: bytes, read: Callable[[bytes], Entry] = read_entry) -> None:
+        self.position: Final = position
+        """The zero-based position, which keeps counting across all of the organization's logs."""
+        self.data: Final = data
+        self._read = read
+
+    @classmethod
+    def of(cls, position: int, entry: Entry) -> "StoredEntry":
+        """Wrap an entry that is already parsed."""
+        stored = cls(position, entry.data)
+        stored.entry = entry
+        return stored
+
+    @cached_property
+    def entry(self) -> Entry:
+        return self._read(self.data)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, StoredEntry) and (self.position, self.data) == (other.position, other.data)
+
+    def __hash__(self) -> int:
+        return hash(self.data)
 
 
 class StoredLog(Frozen):

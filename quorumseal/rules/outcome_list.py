@@ -6,15 +6,23 @@ from earlier logs, and continues with one outcome for each commit entry.
 """
 
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Final
 
 from quorumseal.frozen import Frozen
 from quorumseal.kernel.approval_checks import Commit
-from quorumseal.kernel.entries import Entry, Outcome, heads_of
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.parser_and_writer import read_json
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.policy_lookup import locate_inherited
 
+# A serialized outcome is either {"commit":"DIGEST"} or {"commit":"DIGEST","revocation":{...}}.
+_COMMIT_DIGEST: Final = slice(len('{"commit":"'), len('{"commit":"') + len(FIRST_HEAD))
+_END_OF_REVOCATION: Final = b"}}"
 _outcome_cache: Final[dict[str, Outcome]] = {}
 """A process-wide cache of revocation outcomes, keyed by the digest of the commit entry.
 
@@ -24,22 +32,49 @@ revocations in a status file.
 """
 
 
-class InheritedOutcomes(Frozen):
-    """The outcomes that a log inherited from earlier logs, whose entries may be missing from the store."""
+class InheritedOutcomes(Frozen, dict=True):
+    """The outcomes that a log inherited from earlier logs, whose entries may be missing from the store.
+
+    An old organization inherits tens of thousands of outcomes, and most commands need only the revocations
+    among them. The outcomes therefore stay serialized, and each property is computed on first use.
+    """
 
     first: int
     """The position of the log's first entry, which lists the inherited outcomes."""
-    outcomes: tuple[Outcome, ...]
-    revocations: tuple[Outcome, ...]
-    places: Mapping[str, int]
-    """Maps each commit digest and each head (hash) to the length of the list of outcomes at that point."""
+    serialized: bytes
+    """The canonical JSON of the outcomes, separated by commas. It is empty if the log inherited nothing."""
 
     @classmethod
-    def of(cls, first: int, outcomes: tuple[Outcome, ...]) -> "InheritedOutcomes":
-        heads = {head: count for count, head in enumerate(heads_of(outcomes))}
-        commits = {outcome.commit: count for count, outcome in reversed(list(enumerate(outcomes, 1)))}
-        revocations = tuple(outcome for outcome in outcomes if outcome.revocation)
-        return cls(first=first, outcomes=outcomes, revocations=revocations, places=heads | commits)
+    def of(cls, first_entry: StoredEntry) -> "InheritedOutcomes":
+        start, end = locate_inherited(first_entry.data)
+        return cls(first=first_entry.position, serialized=first_entry.data[start:end])
+
+    @cached_property
+    def outcomes(self) -> tuple[Outcome, ...]:
+        return tuple(map(_read_outcome, self._split()))
+
+    @cached_property
+    def revocations(self) -> tuple[Outcome, ...]:
+        return tuple(_read_outcome(data) for data in self._split() if data.endswith(_END_OF_REVOCATION))
+
+    @cached_property
+    def places(self) -> Mapping[str, int]:
+        """Maps each commit digest and each head (hash) to the number of outcomes up to that point."""
+        head, places = FIRST_HEAD, {FIRST_HEAD: 0}
+        for count, data in enumerate(self._split(), 1):
+            head = digest_of(head.encode() + data)  # This is ``next_head`` for a serialized outcome.
+            places[head] = count
+            places.setdefault(data[_COMMIT_DIGEST].decode(), count)
+        return places
+
+    def _split(self) -> list[bytes]:
+        return self.serialized.replace(b"},{", b"}\n{").splitlines()
+
+
+def _read_outcome(data: bytes) -> Outcome:
+    if data.endswith(_END_OF_REVOCATION):
+        return Outcome.read(FieldReader(read_json(data, max_bytes=len(data))))
+    return Outcome(commit=data[_COMMIT_DIGEST].decode())
 
 
 def outcome_of(ceremony_state: CeremonyState) -> Outcome:
@@ -51,7 +86,7 @@ def list_outcomes(inherited: InheritedOutcomes, history: LogHistory, before: int
     """Return the inherited outcomes, followed by the outcomes of this log's commits before a position."""
     revocations = {outcome.commit: outcome for outcome in list_revocations(inherited, history, before, None)}
     found = history.find(index_keys.COMMITS, before=before)
-    commits = (stored.entry.digest for stored in found if stored.position > inherited.first)
+    commits = (digest_of(stored.data) for stored in found if stored.position > inherited.first)
     return (*inherited.outcomes, *(revocations.get(commit) or Outcome(commit=commit) for commit in commits))
 
 
@@ -65,14 +100,14 @@ def list_revocations(
         if outcome.revocation and product in (None, outcome.revocation.product)
     )
     found = history.find(index_keys.revocations(product), before=before)
-    new = (_load_outcome(stored.entry, history) for stored in found if stored.position > inherited.first)
+    new = (_load_outcome(stored, history) for stored in found if stored.position > inherited.first)
     return (*old, *new)
 
 
-def _load_outcome(commit: Entry, history: LogHistory) -> Outcome:
-    outcome = _outcome_cache.get(commit.digest)
+def _load_outcome(commit: StoredEntry, history: LogHistory) -> Outcome:
+    outcome = _outcome_cache.get(digest := digest_of(commit.data))
     if outcome is None:
-        outcome = _outcome_cache[commit.digest] = outcome_of(load_ceremony(history, commit.ceremony or ""))
+        outcome = _outcome_cache[digest] = outcome_of(load_ceremony(history, commit.entry.ceremony or ""))
     return outcome
 
 
@@ -93,7 +128,7 @@ def is_covered_by_head(
     The commit must be in the list, which ``is_listed`` checks.
     """
     commit = ceremony.chain[-1]
-    if head in inherited.places:
-        is_inherited = commit.position < inherited.first
-        return is_inherited and inherited.places[commit.entry.digest] <= inherited.places[head]
+    # A head among the inherited outcomes cannot cover a commit of this log, and the lookup below agrees.
+    if commit.position < inherited.first and head in inherited.places:
+        return inherited.places[commit.entry.digest] <= inherited.places[head]
     return any(commit.position <= stored.position for stored in history.find(index_keys.head(head)))

@@ -16,25 +16,35 @@ from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.rules import index_keys
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.size_limits import policy_bytes
 
 MAX_CACHED_POLICIES: Final = 32
 RELEASE_KEY: Final = "the releases"
 """The placeholder for the owner of a release key. It contains a space, so no signer can have this name."""
+_policy_cache: Final[dict[str, Policy]] = {}
+"""Recently used policies, keyed by digest. A digest determines its policy in any log."""
 
 
 class LoggedPolicy(Frozen):
     """A policy entry from the store, with access to the policy and the root that it contains."""
 
-    position: int
-    entry: Entry
+    stored: StoredEntry
     signed: SignedPolicy
 
     @classmethod
-    def of(cls, position: int, entry: Entry) -> "LoggedPolicy":
-        return cls(position=position, entry=entry, signed=_read_signed(entry.data))
+    def of(cls, stored: StoredEntry) -> "LoggedPolicy":
+        start, end = locate_inherited(stored.data)
+        return cls(stored=stored, signed=_read_signed(stored.data[:start] + stored.data[end:]))
+
+    @property
+    def position(self) -> int:
+        return self.stored.position
+
+    @property
+    def entry(self) -> Entry:
+        return self.stored.entry
 
     @property
     def policy(self) -> Policy:
@@ -48,6 +58,18 @@ class LoggedPolicy(Frozen):
     def file_bytes(self) -> int:
         """How much of a bundle or status file is used by this policy, its roots, and the proofs, at most."""
         return policy_bytes(self.signed.roots, self.root, self.signed.policy.payload, self.policy)
+
+
+def locate_inherited(entry: bytes) -> tuple[int, int]:
+    """Return the range of bytes in which a verified policy entry lists its inherited outcomes.
+
+    Parsing tens of thousands of outcomes would add a second to every command. The range is exact, because
+    the entry is canonical JSON, and the kernel has checked that it has no unknown fields and no free text.
+    """
+    before, end = b'"body":{"inherited":[', entry.rfind(b'],"policy":{')
+    start = entry.find(before) + len(before)
+    require(len(before) <= start <= end, "format.malformed")
+    return start, end
 
 
 @lru_cache(maxsize=MAX_CACHED_POLICIES)
@@ -71,12 +93,22 @@ def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
     """Return the logged policy that has this digest, or raise ``policy.unknown``."""
     found = history.find(index_keys.policy(digest))
     require(bool(found), "policy.unknown", policy=digest)
-    return LoggedPolicy.of(found[0].position, found[0].entry)
+    return LoggedPolicy.of(found[0])
+
+
+def policy_with_digest(history: LogHistory, digest: str) -> Policy:
+    """Return the policy that a stored entry names. Usually, this does not have to read the policy's entry."""
+    policy = _policy_cache.get(digest)
+    if policy is None:
+        if len(_policy_cache) >= MAX_CACHED_POLICIES:
+            _policy_cache.clear()
+        policy = _policy_cache[digest] = load_policy(history, digest).policy
+    return policy
 
 
 def all_policies(history: LogHistory) -> list[LoggedPolicy]:
     """Return every policy in the store, oldest first."""
-    return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.POLICIES)]
+    return [LoggedPolicy.of(stored) for stored in history.find(index_keys.POLICIES)]
 
 
 def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]:
@@ -86,8 +118,8 @@ def policies_changing(history: LogHistory, *subjects: str) -> list[LoggedPolicy]
     as its predecessor did, so the result shows all the ways in which they have ever been listed.
     """
     found = (stored for subject in subjects for stored in history.find(index_keys.listing(subject)))
-    entries = {stored.position: stored.entry for stored in found}
-    return [LoggedPolicy.of(position, entries[position]) for position in sorted(entries)]
+    entries = {stored.position: stored for stored in found}
+    return [LoggedPolicy.of(entries[position]) for position in sorted(entries)]
 
 
 def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:
@@ -102,7 +134,7 @@ def listings_of(policy: Policy, root: Root) -> list[tuple[str, str, Key]]:
 
 def all_logs(history: LogHistory) -> list[LoggedPolicy]:
     """Return the first policy of each of the organization's logs, oldest first."""
-    return [LoggedPolicy.of(stored.position, stored.entry) for stored in history.find(index_keys.LOGS)]
+    return [LoggedPolicy.of(stored) for stored in history.find(index_keys.LOGS)]
 
 
 def find_first_position(history: LogHistory, origin: str) -> int | None:

@@ -108,7 +108,7 @@ def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]
 def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notification]:
     *earlier, newest = history.find(index_keys.POLICIES, newest=2)
     for before in earlier:
-        old = LoggedPolicy.of(before.position, before.entry).policy
+        old = LoggedPolicy.of(before).policy
         text = f"The administrators signed a new policy, which expires on {day_text(state.policy.expires)}."
         if old.log.origin != state.policy.log.origin:
             text += "\nThe policy starts a new log. Releases that it retires are no longer valid."

@@ -85,7 +85,7 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
         history: The agent's copy of the log.
     """
     head = status.heads[-1]
-    is_own = head in since.inherited.places or bool(history.find(index_keys.head(head)))
+    is_own = bool(history.find(index_keys.head(head))) or head in since.inherited.places
     require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
     if witnessed := find_witnessed_status(known, history):
         is_as_new = witnessed.entry.policy in status.policy.lineage

@@ -54,7 +54,7 @@ def is_first_release(agent: Agent, request: Request) -> bool:
     """
     history, product = agent.history, request.product
     released = (last.digest for last in last_releases(history, product))
-    if agent.state.inherited.outcomes or any(digest != request.digest for digest in released):
+    if agent.state.inherited.serialized or any(digest != request.digest for digest in released):
         return False
     versions = {
         ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))

@@ -253,7 +253,7 @@ class AuditContext:
     def policies(self) -> Iterator[LoggedPolicy]:
         """Yield every policy in the log, oldest first."""
         entries = self.store.scan(index_keys.POLICIES)
-        return (LoggedPolicy.of(stored.position, stored.entry) for stored in entries)
+        return (LoggedPolicy.of(stored) for stored in entries)
 
     @cached_property
     def owners(self) -> dict[str, tuple[str, Key]]:

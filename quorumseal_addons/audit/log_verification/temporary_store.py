@@ -111,7 +111,7 @@ class TemporaryStore:
             return self._cache[position]
         (data,) = self.entries(position, position + 1)
         read = _read_recent if len(data) <= _MAX_RECENT_BYTES else read_entry
-        return StoredEntry(position=position, entry=read(data))
+        return StoredEntry.of(position, read(data))
 
     def _add_to_cache(self, logged: StoredEntry) -> None:
         """Cache a new entry, and evict the oldest entries if the cache is full.

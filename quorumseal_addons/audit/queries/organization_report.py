@@ -142,7 +142,7 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
                     dropped.append(request_text(request))
         unseen = len(new_commits - known - old_commits)
         previous = audit.store.find(index_keys.POLICIES, newest=1, before=new.position)[0]
-        is_planned = is_planned_log(LoggedPolicy.of(previous.position, previous.entry).policy, new.policy)
+        is_planned = is_planned_log(LoggedPolicy.of(previous).policy, new.policy)
         verb = "retires" if is_planned else "omits"
         details = [f"The new log {verb} {names_text(dropped)}"] if dropped else []
         if unseen:

@@ -30,7 +30,7 @@ def storage(database_url: str) -> Iterator[Storage]:
 
 def note(position: int) -> StoredEntry:
     entry = Entry(type=EntryType.NOTE, at=AT, policy=FIRST_HEAD, body={"number": position})
-    return StoredEntry(position=position, entry=entry)
+    return StoredEntry.of(position, entry)
 
 
 def write(transaction: Transaction) -> None:
