@@ -40,7 +40,8 @@ def open_cosignature(entry: Entry, log: LogConfig) -> VerifiedCosignature:
     """Verify the cosignature in a note entry against the log's key and its list of witnesses."""
     note, log_key = read_body(entry, CosignatureNote).cosigned, load_note_key(log.key)
     names = [name for name, _ in split_note(note)[1]]
-    witness = next((witness for witness in log.witnesses if names == _line_names(log, witness)), None)
+    named = (witness for witness in log.witnesses if witness.name == names[-1])
+    witness = next((witness for witness in named if names == _line_names(log, witness)), None)
     key = load_note_key(witness.key) if witness else None
     if witness is None or key is None or log_key is None:
         raise QuorumsealError("cosignature.unlisted")

@@ -12,6 +12,8 @@ from collections.abc import Callable
 from itertools import accumulate
 from typing import Final, NoReturn, TypeAlias
 
+from msgspec.json import Encoder
+
 from quorumseal.errors import FormatError, quoted
 
 JsonValue: TypeAlias = dict[str, "JsonValue"] | list["JsonValue"] | str | int | bool | None
@@ -70,7 +72,7 @@ def write_json(value: JsonValue) -> bytes:
 
 def canonical_json(value: JsonValue) -> bytes:
     """Serialize a value as canonical JSON without checking it. The value must be valid strict JSON."""
-    return _ENCODER.encode(value).encode()
+    return _ENCODER.encode(value)
 
 
 def _check_structure(data: bytes) -> None:
@@ -137,7 +139,9 @@ def _reject_number(number: str) -> NoReturn:
     raise FormatError(f"{quoted(number)} is not a plain integer")
 
 
-_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, sort_keys=True, separators=(",", ":"))
+# Every entry and payload is serialized again to check that it is canonical. This encoder produces the same
+# bytes as the standard library's, which is several times slower.
+_ENCODER: Final = Encoder(order="sorted")
 _DECODER: Final = json.JSONDecoder(
     object_pairs_hook=_read_object,
     parse_int=_read_integer,
