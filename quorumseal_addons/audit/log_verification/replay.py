@@ -167,7 +167,7 @@ class Replay:
                 except QuorumsealError as error:
                     self.detector.report_invalid_note(error, entry, before)
                     return staged
-                if index_keys.COSIGNATURES not in staged.labels:
+                if {index_keys.COSIGNATURES, index_keys.EARLIER_RELEASES}.isdisjoint(staged.labels):
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
             case _:
                 pass  # The kernel has already verified all other entries.
