@@ -60,12 +60,12 @@ def check_earlier_releases(entry: Entry, policy: Policy, index: int) -> None:
 
 def starts_with_list(history: LogHistory) -> bool:
     """Return whether the first log in a store lists the releases of the logs that precede it."""
-    return bool(history.find(index_keys.EARLIER_RELEASES, before=2))
+    return bool(history.find(index_keys.SKIPPED_RELEASES))
 
 
 def is_only_in_earlier_log(history: LogHistory, product: str, version: str | None = None) -> bool:
     """Return whether a version, or any version of a product, was released only before the store begins."""
-    label, lists = index_keys.released(product, version), history.find(index_keys.EARLIER_RELEASES, before=2)
+    label, lists = index_keys.released(product, version), history.find(index_keys.SKIPPED_RELEASES)
     is_listed = any(_hash(label) in read_body(one.entry, EarlierReleases).earlier_releases for one in lists)
     return is_listed and not history.find(label, newest=1)
 

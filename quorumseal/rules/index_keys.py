@@ -17,6 +17,8 @@ BLOCKS: Final = "blocks"
 CONFIRMATIONS: Final = "confirmations"
 COSIGNATURES: Final = "cosignatures"
 EARLIER_RELEASES: Final = "earlier releases"
+SKIPPED_RELEASES: Final = "skipped releases"
+"""The list of earlier releases in a store's first log. A store that has all logs has no such entry."""
 
 
 def ceremony(request: str) -> str:

@@ -113,17 +113,16 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
     org, asked_for, find = InMemoryOrg(), [], MemoryStore.find
 
     def noting(store: MemoryStore, label: str, **bounds: int | None) -> Sequence[StoredEntry]:
-        asked_for.append(label.split()[0])
+        asked_for.append((label.split()[0], bounds))
         return find(store, label, **bounds)
 
     asked = org.submit_request()
     monkeypatch.setattr(MemoryStore, "find", noting)
     monkeypatch.delattr(tally, "fill_seats")
     org.approve(asked, "alice")
-    assert asked_for == [
-        "released",
-        "revocations",
-    ]  # the same for all its approvals, so a store has them at hand
+    # These lookups are the same for every approval and cover the whole log, so the coordinator caches them.
+    assert [label for label, _ in asked_for] == ["released", "skipped", "revocations"]
+    assert all((bounds.get("before") or org.state.size) >= org.state.size - 1 for _, bounds in asked_for)
 
 
 def test_a_status_is_due_at_once_in_a_log_that_has_none() -> None:
