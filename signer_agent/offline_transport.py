@@ -9,7 +9,7 @@ from quorumseal.frozen import replace
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposal_document import Proposal
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transfer_files import (
     CosignedCheckpoint,

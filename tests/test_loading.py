@@ -32,6 +32,7 @@ def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Proc
     assert "signer_agent.replica.witness" in loaded
     assert sum(count_code_lines(file) for file in files if file.exists()) <= MAX_CODE_LINES_LOADED
     assert not loaded & UNWANTED
+    assert not loaded & {"quorumseal.kernel.verifier", "quorumseal.rules.proposals"}
     assert not [name for name in loaded if "monitor" in name.split(".")]
 
 

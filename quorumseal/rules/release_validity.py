@@ -10,14 +10,10 @@ from datetime import datetime
 from enum import StrEnum
 
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.approval_checks import Commit
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.status_file import VerifiedStatus
 from quorumseal.kernel.tally import count
-from quorumseal.kernel.trust_file import TrustFile
-from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.log_state import LogState, revocations_of
 from quorumseal.rules.log_store import LogHistory
@@ -132,23 +128,3 @@ def applicable_revocations(
         and revocation.product == request.product
         and (revocation.version == request.version or revocation.artifacts & hashes)
     )
-
-
-def verify_whole_release(
-    bundle: bytes,
-    trust: TrustFile,
-    *,
-    status: VerifiedStatus | None,
-    at: datetime,
-    allow_break_glass: bool = False,
-) -> Commit:
-    """Verify a bundle without the release's files, and return its commit.
-
-    This is for callers that vouch for all artifacts of a release without having them. The hash of every
-    artifact in the request is checked against the known revocations (specification rule V6).
-    """
-    inputs = VerificationInput(files=(), needs_files=False, allow_break_glass=allow_break_glass)
-    commit = verify(bundle, trust, inputs, status=status, at=at).commit
-    request = commit.ceremony.request
-    check_not_revoked(request, {subject.digest.sha256 for subject in request.artifacts}, trust, status, at)
-    return commit

@@ -25,7 +25,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json, read_json
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposal_document import Proposal
 from quorumseal.wire.artifact_transfer import upload_release
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
 from quorumseal.wire.protobuf_conversion import (

@@ -22,7 +22,7 @@ from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.parser_and_writer import JsonValue, canonical_json, read_json
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposal_document import Proposal
 from quorumseal.system.files import open_regular_file, write_private_file
 from quorumseal.terminal.untrusted_text import shell_quote
 from quorumseal.wire.transport import Hashes, LogPage

@@ -19,7 +19,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposal_document import Proposal
 
 _FULL_PAGE_BYTES: Final = 1 << 20
 COMMAND_SECONDS: Final = 40.0

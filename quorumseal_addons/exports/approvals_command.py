@@ -20,8 +20,8 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
+from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal.rules.policy_settings import is_demo, published_images
-from quorumseal.rules.release_validity import verify_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json

@@ -27,7 +27,7 @@ from quorumseal.kernel.root_chain import SignedPolicy, open_chain
 from quorumseal.kernel.status_file import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust_file import TrustFile
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
-from quorumseal.rules.release_validity import verify_whole_release
+from quorumseal.rules.bundle_verification import verify_whole_release
 from quorumseal.system.files import open_regular_file, read_bytes, replace_file
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign

@@ -7,7 +7,8 @@ from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status_file import open_status
-from quorumseal.rules.release_validity import Validity, validity_of, verify_whole_release
+from quorumseal.rules.bundle_verification import verify_whole_release
+from quorumseal.rules.release_validity import Validity, validity_of
 from tests.harness.documents import DAY, revoked_keys, signer, subject
 from tests.harness.in_memory_org import POLICY, SETTINGS, InMemoryOrg, witnessed_log
 from tests.kernel.results import OK, answer
