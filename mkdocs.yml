@@ -72,6 +72,7 @@ nav:
       - docs/manuals/operator.md
       - docs/how-to/deploy.md
       - docs/how-to/runbooks.md
+      - docs/how-to/start-a-new-log.md
       - docs/how-to/kubernetes.md
       - docs/how-to/artifact-storage.md
       - docs/manuals/upgrading.md

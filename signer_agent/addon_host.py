@@ -89,6 +89,9 @@ class AgentAddOnHost:
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self._agent.state, self._agent.history
 
+    def read_all_logs(self) -> UserFacingError | None:
+        return self._agent.read_all_logs()
+
     def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
         try:
             with self._limited_agent(seconds) as agent:
@@ -122,7 +125,7 @@ class AgentAddOnHost:
         return str(before) != str(error)
 
     def entries(self, position: int) -> Iterator[bytes]:
-        replica = self._agent.replica
+        replica = self._agent.history
         for log in replica.logs():
             yield from replica.entries(log, max(position - log.first, 0), log.size)
 

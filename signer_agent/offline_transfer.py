@@ -60,12 +60,14 @@ def write_log_export(agent: Agent, path: str) -> None:
     error as described in ``Agent.sync_if_possible``.
     """
     state = None if _is_initial_setup(agent) else agent.sync_if_possible()
+    if state is not None:
+        agent.read_all_logs()
     for ceremony in state.open_ceremonies.values() if state else ():
         for statement in (ceremony.request, *(decision.decision for decision in ceremony.decisions)):
             agent.attachments(attachments_of(statement))
     if state is not None and agent.sync_error is None:
         agent.attachments(
-            set(_text_attachment_digests(agent.replica)) - stored_digests(agent.replica.database)
+            set(_text_attachment_digests(agent.history)) - stored_digests(agent.replica.database)
         )
     pending = agent.pending_if_possible()
     enrollments = (SignedItem(envelope=envelope, is_enrollment=True) for envelope in pending.enrollments)

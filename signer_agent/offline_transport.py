@@ -45,7 +45,7 @@ class OfflineTransport:
 
     def _read_pages_after(self, origin: str | None, start: int) -> Iterator[LogPage]:
         pages, tree = (item for item in self._read() if isinstance(item, LogPage)), Frontier()
-        for page in pages if origin is not None else ():
+        for page in pages if origin else ():
             if page.origin != origin:
                 if page.is_last:  # The file does not contain the requested log.
                     yield replace(page, start=page.start + len(page.entries), entries=())

@@ -233,6 +233,8 @@ class CoordinatorServicer:
         origin = request.origin or None
         if slot.caller.witness is not None:
             self._writer.record_witness_position(slot.caller.witness, origin, request.start)
+        if origin is None and request.recent:
+            origin = await slot.in_thread(self._writer.reader.find_recent_log)
         page = await self.pages.read(slot, origin, request.start, request.wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,

@@ -91,6 +91,9 @@ class AgentHost(AddOnHost, Protocol):
     def stored_log(self) -> tuple[LogState, LogHistory]:
         """Return the state and history in the agent's replica, without contacting the coordinator."""
 
+    def read_all_logs(self) -> UserFacingError | None:
+        """Include the logs that the agent skipped, which changes all positions. Return the error, if any."""
+
     def sync_if_possible(self, *, seconds: float) -> UserFacingError | None:
         """Update the replica within a time limit, and return the error instead of raising it."""
 
@@ -101,7 +104,7 @@ class AgentHost(AddOnHost, Protocol):
         """Yield the log entries from ``position`` onward, as of the most recent call to ``log``."""
 
     def copy(self) -> Iterator[Item]:
-        """Yield the entire contents of the agent's replica, without fetching new entries first."""
+        """Yield all logs and the stored attachments, without fetching new entries first."""
 
 
 class Service(Protocol[_Host_contra]):

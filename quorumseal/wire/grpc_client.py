@@ -72,7 +72,9 @@ class GrpcTransport:
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
-        request = wire.ReadLogRequest(origin=origin or "", start=start, wait_seconds=wait_seconds)
+        request = wire.ReadLogRequest(
+            origin=origin or "", start=start, wait_seconds=wait_seconds, recent=origin is None
+        )
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
         with _parsing_response():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)

@@ -105,16 +105,24 @@ class ArtifactChunk(Frozen):
     data: bytes
 
 
-class Transport(Protocol):
-    """An agent's means of communicating with the coordinator: a gRPC connection or transfer files."""
+FIRST_LOG: Final = ""
+"""The origin with which a reader asks for the organization's first log, and not only for the recent logs."""
+
+
+class LogSource(Protocol):
+    """Anything from which a replica can read unverified pages of the log."""
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         """Return the page that follows the first ``start`` entries of the log named ``origin``.
 
-        If ``origin`` is None, the page is from the organization's first log. If the caller has reached the
-        end of a log that has a successor, the page is from the successor. Before the organization is created,
+        If ``origin`` is None, the page is from the log at which a new agent starts. If the caller has reached
+        the end of a log that has a successor, the page is from the successor. Before the organization exists,
         the page has no origin and no entries. If nothing is new, the call may wait up to ``wait_seconds``.
         """
+
+
+class Transport(LogSource, Protocol):
+    """An agent's means of communicating with the coordinator: a gRPC connection or transfer files."""
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         """Send a signed request, decision, or declaration, with the attachments that it refers to."""

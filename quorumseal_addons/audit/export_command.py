@@ -26,6 +26,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import end_reason_of
+from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.statement_checks import read_statement
 from quorumseal.terminal.formatting import count_text
@@ -130,7 +131,8 @@ def _stream(source: LogSource, options: Options) -> int:
         with open_host(options) as host:
             follow_log(host, position)
     elif source.copy is None:
-        with open_host(options) as host, host.log() as (state, history):
+        with open_host(options) as host, host.log():
+            state, history = _read_all_logs(host)
             _check_position(position, state.size)
             write_entries(host.entries(position), position, history)
     else:
@@ -138,6 +140,13 @@ def _stream(source: LogSource, options: Options) -> int:
             _check_position(position, audit.state.size)
             write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
     return ExitCode.DONE
+
+
+def _read_all_logs(host: AgentHost) -> tuple[LogState, LogHistory]:
+    """Return the log from the oldest entry that still exists, so that every run numbers the entries alike."""
+    if (error := host.read_all_logs()) and error.code != "log.missing":
+        raise error
+    return host.stored_log()
 
 
 def _check_position(position: int, size: int) -> None:
@@ -190,7 +199,8 @@ def follow_log(host: AgentHost, position: int) -> None:
     wait, is_unreachable = 0, False
     while True:
         try:
-            with host.log(wait_seconds=wait) as (_, history):
+            with host.log(wait_seconds=wait):
+                _, history = _read_all_logs(host)
                 position = write_entries(host.entries(position), position, history)
             wait, is_unreachable = _WAIT_SECONDS, False
         except QuorumsealError as error:

@@ -89,8 +89,9 @@ def read_policy_context(agent: Agent) -> PolicyContext:
 
     This must also work if the coordinator's log is lost or rolled back, since a new log needs a proposal.
     """
-    state = agent.sync_if_possible()
-    return PolicyContext(state=state, history=agent.history, stored_before=agent.replica.count_stored_before)
+    agent.sync_if_possible()
+    agent.read_all_logs()  # The checks must know every key that was ever listed.
+    return PolicyContext(state=agent.state, history=agent.history, stored_before=agent.count_stored_before)
 
 
 def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:

@@ -13,6 +13,7 @@ from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain, replace
 from quorumseal.record.release_record import ReleaseRecord, ReleaseState
 from quorumseal.record.severity import Severity
+from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, ceremonies_of
 from quorumseal.terminal.record_screen import draw_next_steps, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
@@ -88,6 +89,8 @@ class CommandContext:
 
     def ceremonies(self, release: ReleaseId) -> list[CeremonyState]:
         """Return all requests for a release, from oldest to newest. Raises an error if there are none."""
+        if not self.agent.history.find(index_keys.requests(*release), newest=1):
+            self.agent.recall(*release)
         if ceremonies := ceremonies_of(self.agent.history, *release):
             return ceremonies
         reason, command = f"No one has requested {release}", self.command("list")

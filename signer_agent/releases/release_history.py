@@ -54,7 +54,8 @@ def is_first_release(agent: Agent, request: Request) -> bool:
     """
     history, product = agent.history, request.product
     released = (last.digest for last in last_releases(history, product))
-    if agent.state.inherited.serialized or any(digest != request.digest for digest in released):
+    is_known = history.is_complete and not agent.state.inherited.serialized
+    if not is_known or any(digest != request.digest for digest in released):
         return False
     versions = {
         ceremony.request.version for ceremony in find_ceremonies(history, index_keys.releases(product))
@@ -94,6 +95,7 @@ def find_invalidated(agent: Agent, release: ReleaseId) -> CeremonyState | None:
 
 def find_all_invalidated(agent: Agent) -> list[CeremonyState]:
     """Return every release that is invalid because it depends on a revoked key."""
+    agent.read_all_logs()
     history, state, commits = agent.history, agent.state, list[StoredEntry]()
     listed = listed_keys(state.policy, state.root)
     for key in state.policy.revoked_keys:

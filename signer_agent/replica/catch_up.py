@@ -14,7 +14,7 @@ from collections.abc import Callable
 from quorumseal.errors import QuorumsealError
 from quorumseal.rules.policy_lookup import find_first_position
 from quorumseal.terminal.screen import open_ended_meter
-from quorumseal.wire.transport import LogPage, Transport
+from quorumseal.wire.transport import LogPage, LogSource
 from signer_agent.replica.download_buffer import MAX_LOGS, MIN_BYTES_PER_SECOND, DownloadBuffer
 from signer_agent.replica.errors import unverifiable_response_error
 from signer_agent.replica.replica import Replica, end_of
@@ -22,10 +22,12 @@ from signer_agent.replica.replica import Replica, end_of
 
 def catch_up(
     replica: Replica,
-    transport: Transport,
+    transport: LogSource,
     buffer: DownloadBuffer,
     page: LogPage | None,
     store_page: Callable[[Replica, LogPage], None],
+    *,
+    limits_each_log: bool,
 ) -> LogPage | None:
     """Verify one page after another into the draft, so that an interruption loses at most one page.
 
@@ -35,6 +37,7 @@ def catch_up(
         buffer: An empty buffer, which enforces the limits.
         page: The page that follows the replica, if it was already downloaded and there is no draft.
         store_page: Verifies a page and adds it to the draft.
+        limits_each_log: Whether the size limits start again with each log.
 
     Returns:
         None if the replica is now up to date. If the coordinator's log does not continue the draft, the draft
@@ -45,12 +48,16 @@ def catch_up(
         state = replica.state if page else _open_draft(replica).state
     query = "SELECT count(*), total(length(data)) FROM entries WHERE position >= ?"
     # Earlier commands count toward the size limits, or a coordinator could fill the disk in installments.
-    ((count, size),) = replica.database.run(query, base)
+    ((count, size),) = replica.database.run(
+        query, max(base, state.first) if state and limits_each_log else base
+    )
     started_at -= size / MIN_BYTES_PER_SECOND
     show_progress = open_ended_meter("Catching up, now at log entry")
     try:
         while True:
             page = page or transport.read_log(*end_of(state))
+            if limits_each_log and page.start == 0:
+                count, size, started_at = 0, 0, time.monotonic()
             count, size = count + len(page.entries), size + sum(map(len, page.entries))
             buffer.check_limits(size, count, time.monotonic() - started_at)
             if len(replica.database.run("SELECT 1 FROM logs WHERE first >= ?", base)) > MAX_LOGS:

@@ -17,7 +17,7 @@ from quorumseal.frozen import Frozen
 from quorumseal.rules.log_state import LogState
 from quorumseal.terminal.screen import megabyte_meter
 from quorumseal.terminal.untrusted_text import shell_quote
-from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, LogSource
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.errors import timeout_error, unverifiable_response_error
 
@@ -54,7 +54,7 @@ class DownloadBuffer:
         """The total number of entries in all segments."""
         self._file, self._home, self._time_budget = file, home, time_budget
 
-    def fill(self, transport: Transport, page: LogPage) -> None:
+    def fill(self, transport: LogSource, page: LogPage) -> None:
         """Store ``page``, and download all entries that follow it, including those of later logs."""
         started_at, first, offset = time.monotonic(), page, 0
         show_progress = megabyte_meter("Fetching the log")

@@ -30,7 +30,7 @@ from quorumseal.rules.log_state import LogState, append_entry, start_log
 from quorumseal.rules.log_store import StoredLog
 from quorumseal.terminal.screen import count_meter
 from quorumseal.wire.transfer_files import MAX_SPLIT_VIEW_LEAVES, SplitViewProof, check_split_view_proof
-from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, Transport
+from quorumseal.wire.transport import CoordinatorTimeBudget, LogPage, LogSource
 from signer_agent.replica import errors
 from signer_agent.replica.download_buffer import DownloadBuffer, LogSegment, open_download_buffer
 from signer_agent.replica.replica import Replica, end_of
@@ -64,10 +64,12 @@ class _SplitViewError(Exception):
 
 def read_log(
     replica: Replica,
-    transport: Transport,
+    transport: LogSource,
     pinned: PinnedOrganization,
     wait_seconds: float,
     time_budget: CoordinatorTimeBudget,
+    *,
+    limits_each_log: bool = False,
 ) -> None:
     """Update the replica with the coordinator's new entries.
 
@@ -77,6 +79,8 @@ def read_log(
         pinned: The organization that the log must belong to.
         wait_seconds: How long the coordinator may wait for a new entry before it responds.
         time_budget: The time limit for downloading and verifying the entries.
+        limits_each_log: Apply the download limits to each log instead of their total. This requires a source
+            that authenticates the first log, because then only the administrators can add logs.
 
     Raises:
         UserFacingError: The coordinator is missing entries that the replica has (``log.behind``), it has
@@ -90,7 +94,8 @@ def read_log(
         if not replica.has_split_view and (page is None or not page.is_last):
             from signer_agent.replica.catch_up import catch_up  # Most commands need only one page.
 
-            page = catch_up(replica, transport, buffer, page, partial(_store_page, pinned, buffer))
+            store_page = partial(_store_page, pinned, buffer)
+            page = catch_up(replica, transport, buffer, page, store_page, limits_each_log=limits_each_log)
             if page is None:
                 return
         previous, known = replica.state, {log.origin for log in replica.logs()}

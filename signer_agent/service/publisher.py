@@ -87,7 +87,7 @@ class _Worker:
         unlogged = (item.statement for item in agent.outbox.undelivered())
         if any(isinstance(receipt, Receipt) and receipt.target == target.name for receipt in unlogged):
             return True
-        agent.replica.refresh()
+        agent.refresh()
         if delivery := self._find_due(agent, target):
             self._thread = Thread(target=self._attempt, args=(delivery,), name=target.name, daemon=True)
             self._thread.start()
@@ -122,6 +122,7 @@ class _Worker:
         state, history, label = agent.state, agent.history, index_keys.released(target.product)
         basis = (
             state.policy.digest,
+            state.first,
             history.find(index_keys.revocations(target.product), newest=1),
             agent.settings,
         )

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, write_payload
-from quorumseal.kernel.statements import Approval, Request, Statement
+from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.record.attachment_reader import MAX_TEXT_CHARS
@@ -41,6 +41,9 @@ def check_draft(agent: Agent, draft: Statement, *, about: Request | None = None)
 
     Commands call this function before they prompt the user or unlock a key.
     """
+    request = draft if isinstance(draft, Request) else about
+    if request is not None and not isinstance(draft, Rejection):  # A veto must not wait for a download.
+        agent.recall(request.product, request.version)
     check_admissible(
         with_digest(draft, about=about), agent.listed_key(), agent.state, agent.history, at=now()
     )

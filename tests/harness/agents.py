@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from quorumseal.errors import CoordinatorError, QuorumsealError
+from quorumseal.governance.key_and_release_history import PolicyContext
+from quorumseal.governance.retirement import draft_new_log
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -16,9 +18,10 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, HybridPrivateKe
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.log_state import append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposals import Proposal, sign_proposal
 from quorumseal.wire.artifact_transfer import CHUNK_BYTES
 from quorumseal.wire.transport import (
+    FIRST_LOG,
     ArtifactChunk,
     LogPage,
     PendingPolicyChanges,
@@ -62,23 +65,38 @@ class FakeTransport:
         self.artifacts: dict[bytes, bytes] = {}
         self.proposals: list[Proposal] = []
         self.is_down = False
+        self.recent_log, self.oldest_log = 0, 0
+        """The numbers of the log at which a new agent starts, and of the oldest log that is still stored."""
         self.change_page: Callable[[LogPage], LogPage] = lambda page: page
         self.take: Callable[[Envelope], object] = lambda envelope: self.org.submit(envelope)
-        self._finished: list[tuple[str, int, int, bytes]] = []
+        self.finished: list[tuple[str, int, int, bytes]] = []
 
     def start_new_log(self) -> None:
         """Adopt a policy that starts a new log with a new key. Agents can still read the previous log."""
-        state, number = self.org.state, len(self._finished) + 2
-        self._finished.append((state.policy.log.origin, state.first, state.size, self.org.checkpoint()))
+        state, number = self.org.state, len(self.finished) + 2
+        self.finished.append((state.policy.log.origin, state.first, state.size, self.org.checkpoint()))
         self.org.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
         self.org.log_key = f"log/{number}"
+
+    def start_planned_log(self) -> None:
+        """Start a log as ``policy edit --new-log`` does. New agents then start at the log that this ends."""
+        org, number = self.org, len(self.finished)
+        state = org.state
+        self.finished.append((state.policy.log.origin, state.first, state.size, org.checkpoint()))
+        context = PolicyContext(state=state, history=org.store, stored_before=lambda _: state.size)
+        proposal = draft_new_log(context, set(), origin=f"log.acme.example/{number + 2}", at=org.now)
+        for name in ("alice", "bob"):
+            proposal = sign_proposal(proposal, secret(name), state)
+        org.adopt(proposal)
+        self.recent_log = number
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         self._count("wait" if wait_seconds else "read")
         state = self.org.state
-        logs = [*self._finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
+        logs = [*self.finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
         origins = [log[0] for log in logs]
-        number = origins.index(origin) if origin in origins else 0 if origin is None else len(logs) - 1
+        beginnings = {None: self.recent_log, FIRST_LOG: self.oldest_log}
+        number = origins.index(origin) if origin in origins else beginnings.get(origin, len(logs) - 1)
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
             number, start = number + 1, 0
         origin, first, end, checkpoint = logs[number]

@@ -89,7 +89,7 @@ class CliOrg:
         (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / name).write_bytes(content)
 
-    def run(self, who: str, line: str, *typed: Typed, exit_code: int = 0) -> CommandResult:
+    def run(self, who: str, line: str, *typed: Typed, exit_code: int | None = 0) -> CommandResult:
         """Run ``quorumseal LINE`` as the member ``who``, and assert that its exit code is ``exit_code``.
 
         If ``typed`` contains answers, standard input acts as a terminal, and the command must read all of
@@ -105,7 +105,8 @@ class CliOrg:
         finally:
             os.close(ours)
             os.close(theirs)
-        assert (answer.exit, keyboard.lines) == (exit_code, []), answer.out + answer.err
+        assert exit_code in (answer.exit, None), answer.out + answer.err
+        assert not keyboard.lines, answer.out + answer.err
         return answer
 
     def refused(self, who: str, line: str, *typed: Typed, exit_code: int = 3) -> CommandResult:

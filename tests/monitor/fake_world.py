@@ -251,6 +251,9 @@ class World:
         patch.setattr("quorumseal_addons.monitor.check.datetime", SimpleNamespace(now=lambda _: self.org.now))
         patch.setattr("quorumseal_addons.monitor.command.open_host", lambda _: nullcontext(self))
 
+    def read_all_logs(self) -> None:
+        pass
+
     def stored_log(self) -> tuple[LogState, LogHistory]:
         return self.org.state, self.org.store
 
