@@ -26,6 +26,7 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "monitor": ("--packages 2", "npm verdaccio", "plain GET requests"),
     "older": ("--help", "", "exit"),  # A full run needs the history.
     "reading": ("--help", "", "answers.txt"),  # A full run needs the registries.
+    "replay": ("--help", "", "(default: 5)"),  # A full run needs an earlier commit, which a clone may lack.
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
     "tools": ("--only ^openssl", "openssl", "| refuses |"),

@@ -22,7 +22,7 @@ from quorumseal.rules.policy_lookup import locate_inherited
 
 # A serialized outcome is either {"commit":"DIGEST"} or {"commit":"DIGEST","revocation":{...}}.
 _COMMIT_DIGEST: Final = slice(len('{"commit":"'), len('{"commit":"') + len(FIRST_HEAD))
-_END_OF_REVOCATION: Final = b"}}"
+_RELEASE_LENGTH: Final = _COMMIT_DIGEST.stop + len('"}')
 _outcome_cache: Final[dict[str, Outcome]] = {}
 """A process-wide cache of revocation outcomes, keyed by the digest of the commit entry.
 
@@ -46,16 +46,19 @@ class InheritedOutcomes(Frozen, dict=True):
 
     @classmethod
     def of(cls, first_entry: StoredEntry) -> "InheritedOutcomes":
+        """Take the outcomes from a log's first entry, which the kernel must have verified."""
         start, end = locate_inherited(first_entry.data)
         return cls(first=first_entry.position, serialized=first_entry.data[start:end])
 
     @cached_property
     def outcomes(self) -> tuple[Outcome, ...]:
+        """All inherited outcomes, in order."""
         return tuple(map(_read_outcome, self._split()))
 
     @cached_property
     def revocations(self) -> tuple[Outcome, ...]:
-        return tuple(_read_outcome(data) for data in self._split() if data.endswith(_END_OF_REVOCATION))
+        """The inherited revocations and holds, in order."""
+        return tuple(_read_outcome(data) for data in self._split() if len(data) != _RELEASE_LENGTH)
 
     @cached_property
     def places(self) -> Mapping[str, int]:
@@ -68,11 +71,13 @@ class InheritedOutcomes(Frozen, dict=True):
         return places
 
     def _split(self) -> list[bytes]:
+        # A revocation contains neither a list of objects nor a string with braces.
         return self.serialized.replace(b"},{", b"}\n{").splitlines()
 
 
 def _read_outcome(data: bytes) -> Outcome:
-    if data.endswith(_END_OF_REVOCATION):
+    # Everything but a release is parsed strictly, so that a damaged revocation never passes for a release.
+    if len(data) != _RELEASE_LENGTH:
         return Outcome.read(FieldReader(read_json(data, max_bytes=len(data))))
     return Outcome(commit=data[_COMMIT_DIGEST].decode())
 

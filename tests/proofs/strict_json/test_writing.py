@@ -33,6 +33,12 @@ def test_control_characters_are_written_in_the_short_way_where_there_is_one() ->
     )
 
 
+def test_every_character_is_written_as_the_independent_writer_writes_it() -> None:
+    text = "".join(map(chr, [*range(0xD800), *range(0xE000, 0x110000)]))
+    value: JsonValue = {chr(code) + suffix: code for code in reversed(range(128)) for suffix in ("a", "")}
+    assert write_json([text, value]) == rfc8785.dumps([text, value])
+
+
 CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
     ("a fraction", 1.5),
     ("a whole number that is a float", {"a": 1.0}),
