@@ -12,6 +12,7 @@ from quorumseal.cli.options import AgentOptions
 from quorumseal.cli.prompts import YesOption, add_yes_option, confirm
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.governance.fingerprints import fingerprint
+from quorumseal.governance.key_and_release_history import owners_in
 from quorumseal.governance.policy_config import offline_keys_of
 from quorumseal.governance.proposal_builder import keyring_of
 from quorumseal.kernel.quorum import count_seats
@@ -92,7 +93,8 @@ def _choose_keys(agent: Agent, state: LogState, name: str, selected: Sequence[st
     listed = {fingerprint(key): key for key in (*keyring_of(state.policy).keys_of(name), *offline)}
     known = {signer.name for signer in state.policy.signers}
     command = agent.home.command("policy show --keys")
-    if name not in known and not policies_changing(agent.history, name):
+    former = owners_in(() if name in known else policies_changing(agent.history, name))
+    if name not in known and all(owner != name for owner, _ in former.values()):
         reason = f"No policy has ever listed a signer named {shell_quote(name)}"
         raise UserFacingError("key.unknown", reason, "To list the signers and keys, run:", command=command)
     if unknown := set(selected) - listed.keys():

@@ -16,6 +16,7 @@ from quorumseal.rules.ceremony_state import (
 )
 from quorumseal.rules.key_blocks import listed_keys
 from quorumseal.rules.log_store import LogHistory, StoredEntry, find_backward
+from quorumseal.rules.policy_lookup import has_old_index
 from quorumseal.rules.release_validity import Validity, validity_of
 from quorumseal.terminal.screen import count_meter
 from signer_agent.agent import Agent
@@ -75,11 +76,13 @@ def find_shared_files(agent: Agent, request: Request) -> dict[str, frozenset[byt
     Revoked versions and expired break-glass releases are excluded.
     """
     hashes, sharing = {subject.digest.sha256 for subject in request.artifacts}, {}
-    labels = (index_keys.released_file(request.product, sha256) for sha256 in hashes)
+    labels = [index_keys.released_file(request.product, sha256) for sha256 in hashes]
+    if labels and has_old_index(agent.history):
+        labels = [index_keys.released(request.product)]
     for commit in _with_progress(commit for label in labels for commit in agent.history.find(label)):
         other = approved_request(agent.history, commit)
         shared = frozenset(subject.digest.sha256 for subject in other.artifacts) & hashes
-        if other.version != request.version:
+        if shared and other.version != request.version:
             condition = _validity_of(agent, load_ceremony(agent.history, other.digest))
             if condition not in (Validity.REVOKED, Validity.LAPSED):
                 sharing[other.version] = shared

@@ -12,7 +12,9 @@ from quorumseal.governance.retirement import draft_new_log, select_retired
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.statements import Request
 from quorumseal.policy_text.warning_messages import notice_texts
+from quorumseal.rules.earlier_releases import list_earlier_releases
 from quorumseal.rules.log_state import outcomes_of
+from quorumseal.rules.policy_settings import require_settings
 from quorumseal.rules.proposals import Proposal
 from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, with_policy
 from tests.harness.documents import DAY, names, revoked_keys
@@ -203,3 +205,35 @@ def test_a_long_list_of_retired_releases_is_summarized(monkeypatch: pytest.Monke
     warning, kept = notice_texts(review_change(org.retiring(), org.memory, at=org.now).warnings)
     assert kept == "No earlier release of widget stays valid."
     assert warning.endswith("starting with the newest: 4, 3, and 2 more.")
+
+
+@pytest.mark.parametrize("origin", ["acme/2", "acme/other"])
+def test_signers_refuse_a_list_of_earlier_releases_that_they_cannot_reproduce(origin: str) -> None:
+    org = OldOrg()
+    honest = draft_new_log(org.memory, set(), origin="acme/2", at=org.now)
+    check_change(honest, org.memory, at=org.now)
+    complete = list_earlier_releases(org.store)
+    listed = replace(complete, earlier_releases=b"") if origin == "acme/2" else complete
+    forged = with_policy(
+        honest, notes={**(honest.policy.notes or {}), "earlier_releases": listed.digest_for(origin)}
+    )
+    assert answer(check_change, forged, org.memory, at=org.now) == "proposal.unsafe"
+
+
+def test_a_new_log_states_no_list_while_a_key_is_blocked() -> None:
+    org = OldOrg()
+    before = draft_new_log(org.memory, set(), origin="acme/2", at=org.now)
+    org.block("rita", "alice bob")
+    after = draft_new_log(org.memory, set(), origin="acme/2", at=org.now)
+    assert require_settings(before.policy).earlier_releases
+    assert not require_settings(after.policy).earlier_releases
+    assert answer(check_change, before, org.memory, at=org.now) == "proposal.unsafe"
+
+
+@pytest.mark.parametrize(("shift", "result"), [(-1, OK), (1, "proposal.unsafe")])
+def test_the_cutoff_of_a_revoked_key_can_only_move_back(shift: int, result: str) -> None:
+    org = OldOrg()
+    heads, revoked = org.memory.heads, org.state.policy.revoked_keys
+    moved = tuple(replace(old, good_until=heads[heads.index(old.good_until) + shift]) for old in revoked)
+    proposal = with_policy(org.wish(), revoked_keys=moved)
+    assert answer(check_change, proposal, org.memory, at=org.now) == result
