@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs each demonstration and measurement script at its smallest size, to keep the scripts working."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -29,6 +30,8 @@ MEASUREMENTS = {  # Each value is the options, the required programs, and text f
     "replay": ("--help", "", "(default: 5)"),  # A full run needs an earlier commit, which a clone may lack.
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # .ci/run runs the others.
+    "ten_years": ("--help", "", "(default: 2.5)"),  # A separate test runs this script and the next.
+    "ten_years_commands": ("--help", "", "log"),
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
     "transfers": ("--smallest", "openssl", "(target 1)"),
     "upgrade": ("--help", "", "history."),  # A full run needs an earlier commit, which a clone may lack.
@@ -55,6 +58,18 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
         if shutil.which(program) is None:
             pytest.skip(f"the measurement {name}, for lack of {program}")
     assert last in output_of(f"scripts.measurements.{name} {options}").splitlines()[-1]
+
+
+def test_commands_are_measured_on_a_copy_of_a_generated_history(tmp_path: Path) -> None:
+    shape = "--years 1.01 --per-day 0.02 --people 12 --keep-years 0.5"
+    sizes = output_of(f"scripts.measurements.ten_years {tmp_path} {shape}")
+    assert re.search(r"(?m)^  logs +2 ", sizes)
+    generated = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
+
+    costs = output_of(f"scripts.measurements.ten_years_commands {tmp_path} --rounds 1 --old-revoke")
+    assert (costs.count("(target 1.5)"), costs.count("(target 180)")) == (5, 1)
+    assert "(commands: 1). Then signing took" in costs
+    assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == generated
 
 
 def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:

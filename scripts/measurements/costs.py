@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 # A process inherits its parent's peak memory, so each command is started by a minimal parent of about 8 MiB.
 _PARENT: Final = """
 import os, sys
-silent = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_WRONLY, 0) for stream in (1, 2)]
-_, status, used = os.wait4(os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ, file_actions=silent), 0)
+to_stderr = [(os.POSIX_SPAWN_DUP2, 2, 1)]
+_, status, used = os.wait4(os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ, file_actions=to_stderr), 0)
 print(os.waitstatus_to_exitcode(status), used.ru_utime + used.ru_stime, used.ru_maxrss)
 """
 _PEAK_UNITS_PER_MIB: Final = 1 << 20 if sys.platform == "darwin" else 1 << 10
@@ -33,7 +33,8 @@ def measure(
 ) -> dict[str, Cost]:
     """Run each command ``rounds`` times, and return its median cost. Its exit code must be in ``exits``."""
     runs = [
-        {name: _run(command, directory, exits) for name, command in commands.items()} for _ in range(rounds)
+        {name: run_once(command, directory, exits)[0] for name, command in commands.items()}
+        for _ in range(rounds)
     ]
     return {
         name: Cost(median(costs[name].seconds for costs in runs), median(costs[name].mib for costs in runs))
@@ -41,14 +42,15 @@ def measure(
     }
 
 
-def _run(command: Sequence[str], directory: Path, exits: Set[int]) -> Cost:
-    answer = subprocess.check_output(
-        [sys.executable, "-I", "-S", "-c", _PARENT, *command], cwd=directory, text=True
-    )
-    code, seconds, peak = answer.split()
+def run_once(command: Sequence[str], directory: Path, exits: Set[int] = frozenset({0})) -> tuple[Cost, str]:
+    """Run a command, and return its cost and all of its output. Its exit code must be in ``exits``."""
+    words = [sys.executable, "-I", "-S", "-c", _PARENT, *command]
+    ended = subprocess.run(words, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+    (code, seconds, peak), output = ended.stdout.split(), ended.stderr.decode(errors="replace")
     if int(code) not in exits:
-        raise RuntimeError(f"{' '.join(command)} exited with code {code}, so the measurement is invalid")
-    return Cost(float(seconds), int(peak) / _PEAK_UNITS_PER_MIB)
+        problem = f"{' '.join(command)} exited with code {int(code)}, so the measurement is invalid"
+        raise RuntimeError(f"{problem}:\n{output}")
+    return Cost(float(seconds), int(peak) / _PEAK_UNITS_PER_MIB), output
 
 
 def format_result(figure: float, target: float, decimals: int = 2) -> str:

@@ -8,7 +8,7 @@ only on the ``Plan``, so an interrupted run continues with the first step that i
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from datetime import datetime, timedelta
+from datetime import datetime
 from functools import partial
 from math import floor
 from random import Random
@@ -98,7 +98,7 @@ class Plan(Frozen):
         staff = [*ADMINISTRATORS, *(f"person{seat}" for seat in range(len(ADMINISTRATORS), self.people))]
         seat = self.people - 1
         for change in range(1, month + 1):
-            if change % 12 == 6:  # noqa: PLR2004 - This is the middle of the year.
+            if change % 12 == 6:  # This is the middle of the year.
                 seat = len(ADMINISTRATORS) + change // 12 % (_ROOT_MEMBERS - len(ADMINISTRATORS))
             else:
                 seat = _ROOT_MEMBERS + change % (self.people - _ROOT_MEMBERS)
@@ -312,11 +312,11 @@ class Simulation:
         """Make the day's releases. A weekly request is vetoed, and two releases a month are replaced."""
         numbers = range(self._plan.releases_before(day), self._plan.releases_before(day + 1))
         ceremonies = [(_regular_release(number), "release") for number in numbers]
-        if ceremonies and day % 7 == 3:  # noqa: PLR2004
+        if ceremonies and day % 7 == 3:
             ceremonies.append((f"{ceremonies[-1][0]}.9", "veto"))
-        if ceremonies and day % 15 == 5:  # noqa: PLR2004
+        if ceremonies and day % 15 == 5:
             ceremonies += [(ceremonies[0][0], "revoke"), (f"{ceremonies[0][0]}.1", "release")]
-        random, began = Random(day), self._now  # noqa: S311 - This only chooses who acts.
+        random, began = Random(day), self._now
         for index, (release, action) in enumerate(ceremonies):
             self._advance(batch, began + 20 * 60 * index // len(ceremonies) * MINUTE)
             approvers = [random.choice(staff[seat :: len(ROLES)]) for seat in range(len(ROLES))]

@@ -2,7 +2,8 @@
 """Generate an organization with years of history, and print how near its sizes came to their limits.
 
 DIR/old gets the organization at the given age, and DIR/young gets the same organization in its first week.
-Both histories end when the first run begins. To continue an interrupted run, repeat the command.
+Both histories end when the first run begins. To continue an interrupted run, repeat the command. Afterward,
+"scripts/measure ten_years_commands DIR" compares what commands cost in the two.
 
 The organization has the default policy for four products and three roles, seven administrators, and hybrid
 keys. Each month, one person replaces another, and once a year that person is an administrator. Each year, a
@@ -98,13 +99,18 @@ class GeneratedOrg:
         if saved["shape"] != shape:
             sys.exit(f"{team.directory} has a history with other parameters: {saved['shape']}")
         org = cls(team)
-        if not org.home(NEWCOMER).trust_file.exists():
+        if not cls.is_finished(team.directory):
             plan = replace(plan, end=datetime.fromisoformat(saved["end"]))
             (home := org.home(VETERAN)).make_directory()
             with closing(ReplicaDatabase(home)) as database:
                 Simulation(plan, org.settings).run(Replica(database), org._record_sizes)
             org._write_homes()
         return org
+
+    @staticmethod
+    def is_finished(directory: Path) -> bool:
+        """Return whether a directory has the file that ``generate`` writes last."""
+        return (directory / "consumer/trust.json").exists()
 
     def home(self, name: str) -> AgentHome:
         """Return a person's agent home directory."""
@@ -131,7 +137,9 @@ class GeneratedOrg:
         with closing(Storage(self.settings.database, "acme")) as storage, storage.reading() as transaction:
             version = f"{transaction.size}.0"  # This is higher than every earlier version.
         policy, at = self.read_state().policy, truncate_to_milliseconds(datetime.now(UTC))
-        with closing(connect(self.team.address, self.certificate, "acme", secret(agent_label("dan")))) as link:
+        with closing(
+            connect(self.team.address, self.certificate, "acme", secret(agent_label("dan")))
+        ) as link:
             for statement in sign_ceremony(policy, f"widget@{version}", ("dan", "alice", "bob"), at):
                 link.submit(*statement)
         self.team.build(version)
@@ -193,6 +201,7 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.people < MIN_PEOPLE:
         parser.error(f"--people must be at least {MIN_PEOPLE}")
+    samples: list[Sample] = []
     for name, days in ("young", 7), ("old", round(arguments.years * DAYS_PER_YEAR)):
         plan = Plan(
             end=datetime.now(UTC).replace(microsecond=0),
