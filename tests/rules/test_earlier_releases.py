@@ -132,8 +132,11 @@ def test_a_misplaced_or_malformed_list_has_no_effect(fault: str) -> None:
     log_without_list(org, plan_log(org))
     if fault == "late":
         org.force("status", {"head": org.state.witness_state.head})
-    changes = {"extra field": {"more": ""}, "malformed": {"earlier_releases": 1}}.get(fault, {})
-    org.force("note", {**body, **changes}, request if fault == "in a ceremony" else None)
+    elif fault == "extra field":
+        body["more"] = ""
+    elif fault == "malformed":
+        body["earlier_releases"] = 1
+    org.force("note", body, request if fault == "in a ceremony" else None)
     assert not has_list(org)
 
 
