@@ -92,11 +92,14 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     # Assign distinct signers to the seats (C7).
     seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
     decided = excluded | {decision.decision.signer for decision in ceremony.decisions}
+    can_sign = [signer for signer in policy.signers if signer.keys]
+    if rule.action is Action.BREAK_GLASS:
+        can_sign = [signer for signer in can_sign if not all(key.is_passkey for key in signer.keys)]
 
     def seats_of(requirement: RoleRequirement) -> RoleTally:
         one_more = _add_passkeys({**own, _EXTRA_APPROVER: {requirement.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
-        members = policy.who_can_sign(requirement.role, allow_passkeys=rule.action is not Action.BREAK_GLASS)
+        members = {signer.name for signer in can_sign if requirement.role in signer.roles}
         return RoleTally(
             role=requirement.role,
             threshold=requirement.threshold,
