@@ -11,8 +11,10 @@ from quorumseal.frozen import replace
 from quorumseal.governance.fingerprints import fingerprint
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.record.severity import Severity
 from quorumseal.rules.statement_notes import Report
 from quorumseal_addons.audit.queries.catalog import QUERIES
+from quorumseal_addons.dashboard.views.organization import note_policies
 from tests.audit.exception_history import eventful
 from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
 from tests.harness.documents import DAY, revoked_keys, signer
@@ -61,7 +63,6 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
                 "the policy administrators revoked it on 8 Mar 2024"
             )
         ],
-        "logs": ["alice and bob started a new log; the old log may have continued"],
         "break-glass": [
             (
                 "alice and carol approved the break-glass release of widget@2.1: never ratified; "
@@ -74,7 +75,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
         ],
         "policies": [
             "alice and bob added keys to the policy",
-            *["alice and bob changed the policy"] * 2,
+            "alice and bob changed the policy",
         ],
         "warnings": ["alice approved widget@1.1, accepting 1 warning: script"],
         "disagreements": ["alice and carol had different findings for widget@1.1"],
@@ -200,7 +201,7 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
     ]
 
 
-@pytest.mark.parametrize(("log_key", "mark"), [("log", "warning"), ("log/2", "alarm")])
+@pytest.mark.parametrize(("log_key", "mark"), [("log", "fact"), ("log/2", "alarm")])
 def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key: str, mark: str) -> None:
     (org := AuditHarness()).release()
     org.change()
@@ -208,6 +209,20 @@ def test_a_new_log_lists_what_it_dropped_which_is_an_alarm_in_a_recovery(log_key
     org.adopt(replace(org.propose(log=log, seen=FIRST_HEAD), inherited=()))
     org.log_key = log_key
     assert [(row["mark"], row["dropped"]) for row in ask(org, "logs")] == [(mark, ["widget@1.0"])]
+
+
+@pytest.mark.parametrize(("log_key", "exceptions"), [("log", set()), ("log/2", {"logs", "policies"})])
+def test_a_planned_log_is_routine_and_a_recovery_log_is_an_exception(
+    log_key: str, exceptions: set[str]
+) -> None:
+    (org := AuditHarness()).release()
+    org.change(log=witnessed_log(origin="acme/2", by=log_key))
+    org.log_key = log_key
+    org.cosign_checkpoint()
+    assert explained(org).keys() == exceptions
+    assert len(ask(org, "logs")) == 1
+    notes = note_policies(org.store)
+    assert any(note.mark is Severity.WARNING for note in notes) == bool(exceptions)
 
 
 def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:

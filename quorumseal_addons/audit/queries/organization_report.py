@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from itertools import pairwise
 
-from quorumseal.frozen import Frozen
+from quorumseal.frozen import Frozen, replace
 from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.witness_checks import PolicyEntryBody
@@ -100,6 +100,8 @@ def list_policies(audit: AuditContext) -> Iterator[AuditRow]:
 
 def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: AuditContext) -> AuditRow:
     found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
+    if old and is_planned_log(old.policy, new.policy):
+        found = tuple(replace(change, weakens=False) if change.kind == "log" else change for change in found)
     weaker = tuple(change_text(change) for change in found if change.weakens)
     others = tuple(change_text(change) for change in found if not change.weakens)
     what = "changed the policy" if old else f"created the organization {new.root.organisation}"
@@ -124,7 +126,8 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
     """Yield a row for each new log that replaced an earlier log.
 
     A new log is the way to recover from data loss, and to retire old releases, but it could also be used to
-    erase history. Recovery always changes the log's key, and never has a reason to omit anything.
+    erase history. Recovery always changes the log's key, and never has a reason to omit anything. A planned
+    log keeps the key, and is routine unless it inherits commits that the old log does not show.
     """
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):
@@ -149,10 +152,12 @@ def list_new_logs(audit: AuditContext) -> Iterator[AuditRow]:
             details.append(
                 f"The new log inherits {count_text(unseen, 'commit')} that this copy does not have"
             )
+        usual_mark = Severity.FACT if is_planned else Severity.WARNING
+        what = "a planned new log" if is_planned else "a new log; the old log may have continued"
         yield AuditRow(
             at=new.entry.at,
-            mark=Severity.CRITICAL if unseen or (dropped and not is_planned) else Severity.WARNING,
-            says=f"{names_text(signers_of(new))} started a new log; the old log may have continued",
+            mark=Severity.CRITICAL if unseen or (dropped and not is_planned) else usual_mark,
+            says=f"{names_text(signers_of(new))} started {what}",
             details=tuple(details),
             cells={
                 "origin": new.policy.log.origin,

@@ -15,7 +15,7 @@ from quorumseal.policy_text.summary import Line, describe_settings
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies
+from quorumseal.rules.policy_lookup import LoggedPolicy, all_policies, is_planned_log
 from quorumseal.rules.policy_settings import EVERYONE
 from quorumseal_addons.dashboard.views.audit_exceptions import AuditNote
 
@@ -69,7 +69,7 @@ class OrganizationView:
 
 
 def note_policies(history: LogHistory) -> Iterator[AuditNote]:
-    """Yield a note for each policy, oldest first. Sensitive changes and new logs are marked as warnings."""
+    """Yield a note for each policy, oldest first. Sensitive changes and recovery logs are warnings."""
     policies = all_policies(history)
     owners = owners_in(policies)
     first = policies[0]
@@ -78,9 +78,11 @@ def note_policies(history: LogHistory) -> Iterator[AuditNote]:
     for old, new in pairwise(policies):
         found = compare_policies(old.root, old.policy, new.root, new.policy, owners)
         is_new_log = old.policy.log.origin != new.policy.log.origin
+        if is_planned_log(old.policy, new.policy):
+            found = tuple(change for change in found if change.kind != "log")
         yield AuditNote(
             at=new.entry.at,
-            mark=Severity.WARNING if is_new_log or any(change.weakens for change in found) else Severity.FACT,
+            mark=Severity.WARNING if any(change.weakens for change in found) else Severity.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
             details=tuple("Needs attention: " * change.weakens + change_text(change) for change in found),
         )
