@@ -16,6 +16,7 @@ from coordinator.log.rollback_detector import find_rollback
 from coordinator.membership.operator_changes import read_pending
 from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
+from coordinator.server.bootstrap import find_people_warning
 from coordinator.server.database_checks import check_database
 from coordinator.server.monitoring_server import Health, fetch_health
 from coordinator.server.progress import LOW_FREE_BYTES, find_expiry_warning, nearest_existing
@@ -191,6 +192,8 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
             pending = read_pending(transaction, state, at=at)
         coordinators, replication = storage.coordinators(), _examine_replication(storage)
     yield from replication
+    if oversize := find_people_warning(settings, state):
+        yield warning(*oversize)
     if state is None:
         yield _check_initial_setup(settings, pending)
         return

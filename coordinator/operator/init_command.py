@@ -19,7 +19,7 @@ from coordinator.operator.new_data_dir import (
     read_layout,
     write_new_file,
 )
-from coordinator.server.bootstrap import read_policy_file, store_first_policy_draft
+from coordinator.server.bootstrap import find_people_warning, read_policy_file, store_first_policy_draft
 from coordinator.server.settings import (
     DEFAULT_PORT,
     POLICY_FILE,
@@ -195,4 +195,8 @@ def _draw(
         join = f"quorumseal join {shell_quote(str(invitations[name]))} --new-key --no-passphrase --at-login"
         screen.command("On a separate server, which will have your registry credentials, run:", join)
     screen.line()
+    if oversize := find_people_warning(
+        settings, None
+    ):  # This comes last, so that invitations cannot hide it.
+        screen.say(Severity.WARNING, ". ".join(oversize))
     screen.command("Start the coordinator before they join:", directory.command("coordinator run"))

@@ -5,6 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
+from quorumseal.governance.defaults import suggest_policy_config
+from quorumseal.governance.policy_file_writer import write_policy_config
+from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.wire.invitations import certificate_fingerprint, read_invitation
 from tests.harness.operator_cli import (
     DIRECTORY,
@@ -149,3 +153,25 @@ def test_only_an_invitation_that_stands_can_be_withdrawn() -> None:
     assert (
         run_operator_command("coordinator invite erin --withdraw", exit_code=3).code == "invitation.unknown"
     )
+
+
+def policy_of(people: int, administrators: int) -> str:
+    """Write a policy file for a large team, and return the ``init`` command that uses it."""
+    names = [f"person{number}" for number in range(people)]
+    config = suggest_policy_config("acme", ["widget"], {name: {"staff"} for name in names}, PolicySettings())
+    Path("big.toml").write_text(write_policy_config(replace(config, root=frozenset(names[:administrators]))))
+    return "coordinator init acme --policy big.toml --listen 127.0.0.1:0"
+
+
+@pytest.mark.parametrize("people", [100, 101, 300])
+def test_init_and_doctor_warn_about_too_many_people_before_anyone_enrolls(people: int) -> None:
+    for shown in (run_operator_command(policy_of(people, 7)), run_operator_command("doctor", exit_code=3)):
+        assert ("supports up to 100 people" in " ".join(shown.text.split())) == (people > 100)
+
+
+@pytest.mark.parametrize(("people", "administrators", "limit"), [(65, 65, "at most 64"), (1001, 7, "1,?000")])
+def test_init_refuses_a_policy_that_could_never_be_adopted(
+    people: int, administrators: int, limit: str
+) -> None:
+    assert re.search(limit, run_operator_command(policy_of(people, administrators), exit_code=3).text)
+    assert not DIRECTORY.exists()
