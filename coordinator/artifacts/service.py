@@ -39,7 +39,7 @@ from coordinator.process.limits import MIB
 from coordinator.process.threads import Worker
 from coordinator.storage.bucket import Bucket, BucketSettings
 from coordinator.writer.writer import Writer
-from quorumseal.errors import QuorumsealError, require
+from quorumseal.errors import QuorumsealError, UserFacingError, require
 from quorumseal.frozen import Frozen
 from quorumseal.governance.shipped_list import MAX_SHIPPED_BYTES
 from quorumseal.rules.ceremony_state import CeremonyState
@@ -77,7 +77,7 @@ class ArtifactSettings(Frozen):
 
 
 class ArtifactService:
-    """The coordinator's thread-safe artifact storage. Start ``sweeper`` to delete files in the background."""
+    """The coordinator's thread-safe artifact storage. The caller starts ``sweeper`` and ``prober``."""
 
     def __init__(self, writer: Writer, settings: ArtifactSettings) -> None:
         self._writer, self._settings, self._store = writer, settings, settings.open_store()
@@ -91,7 +91,28 @@ class ArtifactService:
         self._unapproved: dict[str, list[bytes]] = {}
         self._uploader_locks = defaultdict[str, threading.Lock](threading.Lock)
         self._last_chunk_at: dict[str, datetime] = {}
-        self.sweeper = Worker("artifact cleanup", self.sweep)
+        self.sweeper, self.prober = Worker("artifact cleanup", self.sweep), Worker("bucket probe", self.probe)
+        self.warnings: dict[str, UserFacingError] = {}
+        """The failures of the latest probe and the latest upload. A nearly full bucket fails only uploads."""
+
+    def probe(self) -> float:
+        """Test the bucket if there is one, and return the seconds until the next test."""
+        if self._settings.bucket:
+            with suppress(OSError), self._recording("probe"):
+                Bucket(self._settings.bucket).probe()
+                self._store.list()
+        return 60.0
+
+    @contextmanager
+    def _recording(self, name: str) -> Iterator[None]:
+        """Keep a warning from the time that an operation fails until the same operation succeeds."""
+        try:
+            yield
+        except OSError as error:
+            reason, _, fix = f"Uploads fail: {error.strerror or error}".partition(". ")
+            self.warnings[name] = UserFacingError("health.artifact_storage", reason, fix or "Check the disk.")
+            raise
+        self.warnings.pop(name, None)
 
     def read(self, caller: Caller, state: LogState, digest: bytes, offset: int) -> ArtifactChunk:
         """Return one chunk of a file.
@@ -228,7 +249,8 @@ class ArtifactService:
             if hashlib.file_digest(file, "sha256").digest() != digest:
                 partial.unlink()
                 raise QuorumsealError("storage.wrong_upload")
-        self._store.put(digest, partial)
+        with self._recording("upload"):
+            self._store.put(digest, partial)
         with self._lock:
             self._sizes[digest] = size
 

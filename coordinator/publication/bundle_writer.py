@@ -20,7 +20,7 @@ from coordinator.process.threads import Worker
 from coordinator.publication.addon_store import AddOnStore, read_add_on_files
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.publication.publish_bucket import PublishBucket
-from coordinator.storage.bucket import BucketSettings
+from coordinator.storage.bucket import UNREACHABLE, BucketSettings
 from coordinator.storage.transaction import LabelCache, Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.artifacts.sidecars import write_sidecars
@@ -159,9 +159,15 @@ class BundleWriter:
         return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
 
     def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Store an add-on's files for a release, and write them next to its bundle in every directory."""
+        """Store an add-on's files for a release, and write them next to its bundle in every directory.
+
+        This runs in the add-on's thread, which reports and retries a failure. The bucket comes last, and is
+        not contacted while it is unreachable, so that it cannot delay withdrawals from the directories.
+        """
         self.addon_store.put_files(add_on, release, files)
         for delivery in self._deliveries:
+            if (obstacle := delivery.obstacle) and UNREACHABLE in obstacle.reason:
+                raise UserFacingError(obstacle.code, obstacle.reason, obstacle.next_step)
             delivery.sync_add_on_files(release)
 
     def has_published(self, request: str) -> bool:

@@ -26,7 +26,7 @@ from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.frozen import Frozen
 from quorumseal.governance.policy_warnings import RENEWAL_NOTICE
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.ceremony_state import find_ceremonies, load_ceremony
 from quorumseal.rules.delivery import DeliveryReason, DeliveryState, deliveries_of
 from quorumseal.rules.log_state import LogState, find_witnessed_status
 from quorumseal.rules.log_store import LogHistory
@@ -41,6 +41,10 @@ _MAX_APPROVAL_TIME: Final = timedelta(days=2)
 _MAX_COMMITS: Final = 1000
 """The most commits that one measurement reads, which covers 30 days at the supported rate."""
 _INTENDED: Final = (DeliveryReason.MANUAL, DeliveryReason.HELD, DeliveryReason.DEMO)
+_STILL_THERE: Final = (DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN)
+_WITHDRAWAL_NOTICE: Final = timedelta(days=7)
+"""The warning must end by itself, because the log does not record a withdrawal by hand."""
+_MAX_REVOCATIONS: Final = 100
 _COSIGN: Final = "Ask the witnesses to run:", "quorumseal agent run --once"
 
 
@@ -64,6 +68,15 @@ def find_expiry_warning(state: LogState, at: datetime) -> UserFacingError | None
 def nearest_existing(place: Path) -> Path:
     """Return the path itself if it exists, and otherwise its closest ancestor that exists."""
     return next(path for path in (place, *place.parents) if os.path.exists(path))  # noqa: PTH110
+
+
+def _states_after_revocations(state: LogState, history: LogHistory, at: datetime) -> Iterator[DeliveryState]:
+    """Yield the delivery states of the versions that were revoked or held between an hour and a week ago."""
+    for commit in history.find(index_keys.revocations(), newest=_MAX_REVOCATIONS):
+        if _MAX_WAIT < at - commit.entry.at < _WITHDRAWAL_NOTICE:
+            request = load_ceremony(history, commit.entry.ceremony or "").request
+            for release in find_ceremonies(history, index_keys.released(request.product, request.version)):
+                yield from (delivery.state for delivery in deliveries_of(release, state, history, at=at))
 
 
 class ProgressMonitor:
@@ -115,7 +128,7 @@ class ProgressMonitor:
         for digest in [*self._awaited]:
             ceremony = load_ceremony(history, digest)
             deliveries = deliveries_of(ceremony, state, history, at=at)
-            ended = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN)
+            ended = (DeliveryState.DELIVERED, DeliveryState.SKIPPED, DeliveryState.WITHDRAWN, *_STILL_THERE)
             reasons = {delivery.reason for delivery in deliveries if delivery.state not in ended}
             if not reasons or at > ceremony.request.signed_at + MAX_REQUEST_AGE:
                 self._awaited.remove(digest)
@@ -154,6 +167,11 @@ class ProgressMonitor:
             reason = "A release that was approved more than an hour ago has not been delivered"
             next_step = "To find the release, ask a member to run:"
             yield UserFacingError("health.undelivered", reason, next_step, command="quorumseal list")
+
+        if any(found in _STILL_THERE for found in _states_after_revocations(state, history, at)):
+            reason = "A release that was revoked more than an hour ago may still be at one of its targets"
+            next_step, command = "To find it, ask a member to run:", "quorumseal audit query deliveries"
+            yield UserFacingError("health.not_withdrawn", reason, next_step, command=command)
 
         seconds = median(self._approval_seconds or [0])
         yield "approval_seconds", "Median time from request to approval of the last 20 releases.", seconds

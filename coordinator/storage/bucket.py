@@ -5,6 +5,7 @@ Every request has a time limit, and only background and transfer threads make re
 or slow therefore cannot hold up a veto or a revocation. Callers must not trust the bytes that they read.
 """
 
+import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -16,13 +17,14 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import Frozen
 
 REQUEST_TIMEOUT = timedelta(seconds=20)
+UNREACHABLE: Final = "it is unreachable, slow, or faulty"
 _CAUSES: Final = {
     "Quota|StorageFull|Insufficient Storage": "it is full. Free up space, or raise the bucket's quota",
     "NoSuchBucket": "the bucket does not exist. Create it, or correct its name under [s3]",
     r"Forbidden|Unauthorized|169\.254\.169\.254": (
         "access was denied. Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and the bucket's policy"
     ),
-    "": "it is unreachable, slow, or faulty. Check the service, and endpoint and region under [s3]",
+    "": f"{UNREACHABLE}. Check the service, and endpoint and region under [s3]",
 }
 """The cause and fix by a pattern in the library's error, whose own text can quote a session token."""
 
@@ -80,6 +82,14 @@ class Bucket:
         """Return the size of every object below ``directory/`` by its full name."""
         with self._explaining_failures():
             return {found["path"]: found["size"] for found in self._store.list(directory).collect()}
+
+    def probe(self) -> None:
+        """Write, read, and delete a small object, to detect a bucket that is full, read-only, or faulty."""
+        self.put(name := f"probe/{os.urandom(8).hex()}", content := os.urandom(16))
+        found = self.read(name, 0, len(content))
+        self.delete(name)
+        if found != (len(content), content):
+            raise OSError(f"{self.url} returned wrong bytes. Check the service and its users.")
 
     @contextmanager
     def _explaining_failures(self) -> Iterator[None]:

@@ -130,6 +130,22 @@ groups:
           summary: "Less than 1 GiB is left for uploads."
           action: "Free up some space, or lower keep_days under [artifacts]."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealartifactroom"
+      - alert: QuorumsealArtifactStorage
+        expr: quorumseal_warning{code="health.artifact_storage"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The artifact storage is unreachable, full, or read-only, or it returns wrong bytes."
+          action: "Run `quorumseal doctor` for the cause. Vetoes and revocations still work."
+          runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealartifactstorage"
+      - alert: QuorumsealNotWithdrawn
+        expr: quorumseal_warning{code="health.not_withdrawn"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A revoked release may still be available at a registry or another target."
+          action: "Ask a member to run `quorumseal audit query deliveries`, and remove the release by hand."
+          runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealnotwithdrawn"
       - alert: QuorumsealPolicyEnds
         expr: quorumseal_warning{code="health.policy"} > 0
         for: 5m

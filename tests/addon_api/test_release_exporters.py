@@ -3,7 +3,7 @@
 
 import shutil
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -118,6 +118,28 @@ def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Si
     site.failing, site.key = set(), "second"
     site.work()
     assert (site.web / "widget@1.0.signatures" / "linux" / "SUMS.sig").read_text() == "second"
+
+
+def test_a_failed_withdrawal_is_a_fault_until_a_retry_succeeds(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = site.release("1.0"), site.release("2.0")
+    site.work()
+
+    def fail_for_first(parent: str, release: str, files: Collection[tuple[str, bytes]]) -> None:
+        if release == "widget@1.0" and not files:
+            raise UserFacingError("usage.file", "The directory cannot be written", "Check the permissions.")
+        write_sidecars(parent, release, files)
+
+    with monkeypatch.context() as patch:
+        patch.setattr("coordinator.publication.bundle_writer.write_sidecars", fail_for_first)
+        site.revoke("1.0", first)
+        site.revoke("2.0", second)
+        site.work()
+    assert [error.code for error in site.publisher.obstacles()] == ["add_on.failed"]
+    assert site.directories() == {"widget@1.0.signatures"}
+    site.work()
+    assert (site.directories(), site.publisher.obstacles()) == (set(), [])
 
 
 def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:

@@ -28,6 +28,8 @@ WARNINGS = {
     "PolicyEnds": "health.policy",
     "LogRoom": "health.log_room",
     "ArtifactRoom": "health.artifact_room",
+    "ArtifactStorage": "health.artifact_storage",
+    "NotWithdrawn": "health.not_withdrawn",
     "StatusFileLarge": "status.large",
 }
 FAULTS = {
@@ -52,7 +54,8 @@ def test_each_alert_links_to_its_own_runbook() -> None:
 
 
 def test_each_warning_of_the_progress_monitor_has_an_alert() -> None:
-    raised = re.findall(r'"(health\.\w+)"', (ROOT / "coordinator/server/progress.py").read_text())
+    sources = (ROOT / "coordinator" / path for path in ("server/progress.py", "artifacts/service.py"))
+    raised = re.findall(r'"(health\.\w+)"', "".join(source.read_text() for source in sources))
     assert {*raised, "status.large"} == {*WARNINGS.values()}
 
 

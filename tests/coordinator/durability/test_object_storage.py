@@ -1,21 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests artifacts and published files in a real S3-compatible server, including its failures."""
 
+import json
 import os
 import sys
 import threading
+from base64 import b64decode
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from datetime import timedelta
 from hashlib import sha256
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from unittest.mock import Mock
 from uuid import uuid4
 
 import pytest
 
 from coordinator.publication.bundle_writer import BundleWriter
 from coordinator.publication.publish_bucket import PublishBucket
+from coordinator.server.coordinator import running
 from coordinator.storage.bucket import Bucket, BucketSettings
 from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import UserFacingError
@@ -24,13 +29,21 @@ from quorumseal.rules.statement_notes import RequestNotes
 from quorumseal.wire.artifact_transfer import CHUNK_BYTES, download_artifact, upload_artifact
 from tests.coordinator.artifacts.test_artifact_service import LARGE, ask, cancel, download, upload
 from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
+from tests.coordinator.server.test_coordinator import get
 from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, approval, request, sign, subject
 from tests.harness.grpc_org import GrpcOrg, now
 from tests.harness.in_memory_org import ROLES
 from tests.harness.keys import secret
 from tests.harness.object_storage import CREDENTIALS, ObjectStorage, running_object_storage
-from tests.harness.operator_cli import DIRECTORY, run_operator_command, set_up
+from tests.harness.operator_cli import (
+    DIRECTORY,
+    add_setting,
+    run_operator_command,
+    set_up,
+    set_up_with_log,
+    settings,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -60,8 +73,8 @@ def public(s3: ObjectStorage) -> BucketSettings:
 
 @pytest.fixture
 def org(tmp_path: Path, private: BucketSettings) -> Iterator[GrpcOrg]:
-    with GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": private}) as running:
-        yield running
+    with GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": private}) as served:
+        yield served
 
 
 @contextmanager
@@ -78,6 +91,24 @@ def faulty_storage(put_status: int, body: bytes) -> Iterator[BucketSettings]:
 
         def do_HEAD(self) -> None:
             self.send_error(404)
+
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b"<ListBucketResult></ListBucketResult>")
+
+        def do_DELETE(self) -> None:
+            self.send_response(204)
+            self.end_headers()
+
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b"<DeleteResult><Deleted><Key>probe</Key></Deleted></DeleteResult>")
+
+        def log_message(self, *_: object) -> None:
+            pass
 
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -139,6 +170,114 @@ def test_vetoes_and_revocations_work_while_the_storage_hangs(
         eventually(lambda: bucket.has("status.json", status))
 
 
+FAULTS = pytest.mark.parametrize(
+    ("status", "code", "cause"),
+    [
+        (500, "InternalError", "unreachable, slow, or faulty"),
+        (507, "XMinioStorageFull", "it is full"),
+        (403, "AccessDenied", "access was denied"),
+        (200, "", "wrong bytes"),
+    ],
+)
+
+
+@FAULTS
+@pytest.mark.usefixtures("s3")
+def test_vetoes_and_revocations_work_while_the_storage_fails(
+    status: int, code: str, cause: str, tmp_path: Path
+) -> None:
+    with (
+        faulty_storage(status, f"<Error><Code>{code}</Code></Error>".encode()) as faulty,
+        GrpcOrg(str(tmp_path / "database"), artifacts={"bucket": faulty}) as org,
+        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as publisher,
+    ):
+        publisher.start()
+        org.approve(ask(org, b"old"))
+        org.witness()
+        eventually(lambda: any(cause in error.reason for error in publisher.obstacles()))
+        emergency = ask(org, b"new", version="2.0", action="break-glass")
+        assert (upload(org, emergency, b"new") or download(org, b"new")) in (
+            "storage.failed",
+            "storage.missing",
+        )
+        cancel(org, emergency)
+        assert emergency.digest not in org.state.open_ceremonies
+        org.approve(ask(org, b"old", action="revoke"))
+        org.witness()
+        published = publisher.get_published(None).status
+        assert b'"revocation"' in b64decode(json.loads(published)["status"]["payload"] + "==")
+        eventually(lambda: (tmp_path / "web/status.json").read_bytes() == published)
+
+
+@FAULTS
+@pytest.mark.usefixtures("s3")
+def test_health_and_doctor_agree_about_a_faulty_artifact_bucket(status: int, code: str, cause: str) -> None:
+    set_up_with_log("--metrics 127.0.0.1:0")
+    with faulty_storage(status, f"<Error><Code>{code}</Code></Error>".encode()) as faulty:
+        add_setting(
+            f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{faulty.endpoint}"\nartifacts = "private"'
+        )
+        with running(settings()) as coordinator:
+            eventually(lambda: cause in get(coordinator, "/health")[1])
+            assert 'quorumseal_warning{code="health.artifact_storage"} 1.0' in get(coordinator, "/metrics")[1]
+            assert [get(coordinator, path)[0] for path in ("/health", "/health?strict")] == [200, 503]
+            shown = " ".join(run_operator_command("doctor").text.split())
+            assert (shown.count("Uploads fail"), cause in shown) == (1, True)
+
+
+def test_a_refused_upload_warns_until_one_succeeds_although_the_probe_passes(
+    org: GrpcOrg, private: BucketSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = ask(org, b"large")
+    with monkeypatch.context() as patch:
+        patch.setattr(Bucket, "put", Mock(side_effect=OSError("It is full. Free up space.")))
+        assert upload(org, asked, b"large") == "storage.failed"
+    org.artifacts.probe()
+    assert "It is full" in str(org.artifacts.warnings["upload"])
+    assert (upload(org, asked, b"large"), org.artifacts.warnings) == (None, {})
+    assert Bucket(private).list("probe") == {}
+
+
+def test_a_withdrawal_that_is_stuck_in_the_bucket_blocks_no_veto_and_no_other_withdrawal(
+    s3: ObjectStorage, org: GrpcOrg, public: BucketSettings, tmp_path: Path
+) -> None:
+    released, bucket, name = org.approve(ask(org, b"old")), Bucket(public), "widget@1.0.signatures"
+    org.witness()
+    with closing(BundleWriter(org.writer, [tmp_path / "web"], public)) as publisher:
+        publisher.start()
+        eventually(lambda: publisher.has_published(released.digest))
+        publisher.put_beside("signatures", "widget@1.0", {"SUMS.sig": b"signature"})
+        assert bucket.list(name)
+        with ThreadPoolExecutor() as add_on, s3.frozen():
+            withdrawal = add_on.submit(publisher.put_beside, "signatures", "widget@1.0", {})
+            eventually(lambda: not (tmp_path / "web" / name).exists())
+            emergency = ask(org, b"new", version="2.0", action="break-glass")
+            cancel(org, emergency)
+            assert emergency.digest not in org.state.open_ceremonies
+            assert not withdrawal.done()
+        withdrawal.result()
+    assert not bucket.list(name)
+
+
+@pytest.mark.usefixtures("s3")
+def test_a_withdrawal_fails_without_waiting_for_a_bucket_that_is_known_to_be_unreachable(
+    org: GrpcOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    org.witness()
+    (tmp_path / "web/widget@1.0.signatures").mkdir(parents=True)
+    monkeypatch.setattr(PublishBucket, "replace_sidecars", contacted := Mock())
+    with (
+        faulty_storage(500, b"") as faulty,
+        closing(BundleWriter(org.writer, [tmp_path / "web"], faulty)) as publisher,
+    ):
+        publisher.start()
+        eventually(publisher.obstacles)
+        with pytest.raises(UserFacingError, match="unreachable"):
+            publisher.put_beside("signatures", "widget@1.0", {})
+    assert not (tmp_path / "web/widget@1.0.signatures").exists()
+    contacted.assert_not_called()
+
+
 def test_storage_that_hangs_is_reported(
     s3: ObjectStorage, public: BucketSettings, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -168,8 +307,8 @@ def test_a_missing_bucket_and_a_wrong_secret_are_named(
 )
 def test_full_or_lying_storage_is_named_without_quoting_it(status: int, code: str, cause: str) -> None:
     body = f"<Error><Code>{code}</Code><Message>session-token</Message></Error>".encode()
-    with faulty_storage(status, body) as settings, pytest.raises(UserFacingError, match=cause) as raised:
-        PublishBucket(settings).replace("status.json", b"{}")
+    with faulty_storage(status, body) as faulty, pytest.raises(UserFacingError, match=cause) as raised:
+        PublishBucket(faulty).replace("status.json", b"{}")
     assert raised.value.code == "publication.bucket"
     assert raised.value.next_step
     assert "session-token" not in raised.value.reason + raised.value.next_step
@@ -210,8 +349,8 @@ def test_the_standby_completes_a_release_when_the_coordinator_is_killed_during_a
     site: CoordinatorCluster, private: BucketSettings, public: BucketSettings, tmp_path: Path
 ) -> None:
     for machine in site.addresses:
-        with (site.team.computer(machine) / DIRECTORY / "coordinator.toml").open("a") as settings:
-            settings.write(
+        with (site.team.computer(machine) / DIRECTORY / "coordinator.toml").open("a") as file:
+            file.write(
                 f'[artifacts]\nmin_free_mib = 0\n[s3]\nendpoint = "{private.endpoint}"\n'
                 f'artifacts = "{private.location}"\npublished = "{public.location}"\n'
             )

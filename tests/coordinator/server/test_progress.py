@@ -115,6 +115,23 @@ def test_an_undelivered_release_warns_until_its_receipt_arrives(monitor: Progres
     assert (gauges["undelivered_releases"], warnings) == (0, [])
 
 
+@pytest.mark.parametrize("outcome", [None, DeliveryOutcome.NOT_WITHDRAWN, DeliveryOutcome.WITHDRAWN])
+def test_a_revoked_release_warns_for_a_week_unless_it_is_withdrawn(
+    monitor: ProgressMonitor, outcome: DeliveryOutcome | None
+) -> None:
+    org = InMemoryOrg(signers=SIGNERS, notes=notes_with(SITE))
+    request = org.release()
+    org.declare(Receipt, "deployer", request=request.digest, target="site", outcome=DeliveryOutcome.DELIVERED)
+    org.release(action="revoke")
+    if outcome:
+        org.declare(Receipt, "deployer", request=request.digest, target="site", outcome=outcome)
+    assert measure(monitor, org)[1] == []
+    org.wait(HOUR + MINUTE)
+    assert measure(monitor, org)[1] == ["health.not_withdrawn"] * (outcome is not DeliveryOutcome.WITHDRAWN)
+    org.wait(7 * DAY)
+    assert "health.not_withdrawn" not in measure(monitor, org)[1]
+
+
 def test_a_manual_target_may_wait(monitor: ProgressMonitor) -> None:
     org = InMemoryOrg(signers=SIGNERS, notes=notes_with(replace(SITE, manual=True)))
     org.release()
@@ -197,7 +214,8 @@ def test_a_real_prometheus_fires_the_alerts_of_a_neglected_organization(disk: Mo
 
     rules = [{key: value for key, value in rule.items() if key != "for"} for rule in ALERTS.values()]
     (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "all", "rules": rules}]}))
-    expected = {f"Quorumseal{name}" for name in WARNINGS.keys() - {"StatusFileLarge"}}
+    not_caused = {"StatusFileLarge", "ArtifactStorage", "NotWithdrawn"}
+    expected = {f"Quorumseal{name}" for name in WARNINGS.keys() - not_caused}
     with running(settings()) as coordinator:
         config = {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
