@@ -70,7 +70,9 @@ nav:
       - docs/manuals/dashboard.md
   - Run the server:
       - docs/manuals/operator.md
+      - docs/how-to/sizing.md
       - docs/how-to/deploy.md
+      - docs/how-to/operations.md
       - docs/how-to/runbooks.md
       - docs/how-to/start-a-new-log.md
       - docs/how-to/kubernetes.md

@@ -117,3 +117,40 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
         team.publish(f"widget@{version}")
         assert team.verify(version, options).exit == 0
     assert (team.computer("new") / DIRECTORY / "published/widget@1.0.quorumseal.json").exists()
+
+
+@pytest.mark.slow
+def test_the_restore_and_the_yearly_new_log_of_the_operations_guide(team: ProcessOrg) -> None:
+    computer = team.create_organization().computer(OPERATOR)
+    (computer / "backups").mkdir()
+    team.release("1.0")
+    team.run(OPERATOR, "coordinator backup backups")
+    team.release("1.1")
+    team.publish("widget@1.1")
+    (backup,) = (computer / "backups").iterdir()
+    rehearsal = "--data-dir restore-test --new-log --no-status --address 127.0.0.1:17443"
+    assert "Proposed a new log" in team.run(OPERATOR, f"coordinator restore {backup} {rehearsal}").text
+    team.run(OPERATOR, "doctor")
+    team.stop()
+    for lost in (computer / DIRECTORY).iterdir():
+        if lost.name not in ("coordinator.toml", "log.key", "tls.key", "certificate.pem"):
+            shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
+
+    team.copy_to(OPERATOR, team.computer("consumer") / "status.json")
+    too_old = team.run(OPERATOR, f"coordinator restore {backup} status.json", exit_code=3)
+    assert "[backup.behind_status]" in too_old.text
+    team.run(OPERATOR, f"coordinator restore {backup} {team.carry_log('carol', OPERATOR)} status.json")
+    team.serve()
+    assert "alice, bob, and carol" in team.run(OPERATOR, "doctor", exit_code=3).text
+    for name in ("alice", "bob", "carol"):
+        team.run(name, "list")
+    eventually(lambda: team.run(OPERATOR, "doctor", exit_code=None).exit == 0)
+    eventually((computer / DIRECTORY / "published/widget@1.1.quorumseal.json").exists)
+
+    for option in ("--renew", "--new-log"):
+        team.run("alice", f"policy edit {option} --yes")
+        team.sign_proposal("bob")
+    assert "no rule violations or exceptions" in team.run("carol", "audit check").text
+    assert "started a planned new log" in team.run("carol", "audit query logs").text
+    team.publish("widget@1.1")
+    assert team.verify("1.1").exit == 0
