@@ -23,7 +23,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import Entry, heads_of
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import load_ceremony
-from quorumseal.rules.earlier_releases import list_earlier_releases
+from quorumseal.rules.earlier_releases import find_unlisted_gap, list_earlier_releases
 from quorumseal.rules.policy_lookup import all_policies
 from quorumseal.rules.policy_settings import require_settings
 from quorumseal.rules.proposals import Proposal
@@ -85,7 +85,9 @@ def draft_new_log(context: PolicyContext, retired: Set[str], *, origin: str, at:
     restated = {head: heads[count] for head, count in zip(context.heads, counts, strict=True)}
     revoked_keys = tuple(replace(key, good_until=restated[key.good_until]) for key in policy.revoked_keys)
     # The list lets new agents start at this log, where they would not learn of a block in an earlier log.
-    digest = None if state.blocked else list_earlier_releases(context.history).digest_for(origin)
+    # They also trust it to be complete, so an administrator whose copy may lack releases must not sign one.
+    has_no_list = state.blocked or find_unlisted_gap(context.history)
+    digest = None if has_no_list else list_earlier_releases(context.history).digest_for(origin)
     notes = replace(require_settings(policy), earlier_releases=digest).to_json()
     policy = replace(policy, seen=heads[-1], revoked_keys=revoked_keys, notes=notes)
     return Proposal(policy_payload=write_payload(policy), inherited=inherited)

@@ -9,21 +9,28 @@ When the administrators start a new log, they therefore sign the digest of a lis
 released before. The list has a short hash of each product and each version. It is too large for the policy,
 which every bundle contains, so the coordinator logs it as a note directly after the policy entry. If a
 version is not on the list, no earlier log released it. If it is, the agent must read the earlier logs. A hash
-collision can only cause such a download, and can never hide a release.
+collision can make a version number unusable, but it can never hide a release.
+
+Nothing fixes the end of a finished log, so a coordinator can also leave releases out of the logs that a new
+agent does read. Every store therefore consults the newest list, even if it starts at the first log. The
+coordinator could omit that list too, so a store also marks a *gap* before each log that inherits outcomes
+which the store has not seen.
 """
 
+from datetime import datetime
+from functools import lru_cache
 from hashlib import sha256
 from typing import Final
 
 from quorumseal.errors import require
-from quorumseal.kernel.entries import Entry, read_body
+from quorumseal.kernel.entries import Entry, read_body, read_entry
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import approved_request
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policy_settings import require_settings
 
 _HASH_BYTES: Final = 6
@@ -44,7 +51,7 @@ def list_earlier_releases(history: LogHistory) -> EarlierReleases:
     """Return the list for a log that starts now: the latest list, followed by all releases since."""
     known, since, labels = b"", -1, list[str]()
     for stored in history.find(index_keys.EARLIER_RELEASES, newest=1):
-        known, since = read_body(stored.entry, EarlierReleases).earlier_releases, stored.position
+        known, since = _read_list(stored.data), stored.position
     for commit in history.find(index_keys.COMMITS):
         if commit.position > since and (request := approved_request(history, commit)).action.releases:
             labels += [index_keys.released(request.product, version) for version in (None, request.version)]
@@ -58,16 +65,31 @@ def check_earlier_releases(entry: Entry, policy: Policy, index: int) -> None:
     require(digest == require_settings(policy).earlier_releases, "note.misplaced")
 
 
-def starts_with_list(history: LogHistory) -> bool:
-    """Return whether the first log in a store lists the releases of the logs that precede it."""
-    return bool(history.find(index_keys.SKIPPED_RELEASES))
+def find_unlisted_gap(history: LogHistory) -> StoredEntry | None:
+    """Return the first entry of the newest log before which releases may be missing that no list covers."""
+    for gap in history.find(index_keys.GAPS, newest=1):
+        if all(
+            stored.position < gap.position for stored in history.find(index_keys.EARLIER_RELEASES, newest=1)
+        ):
+            return gap
+    return None
+
+
+def has_gap_since(history: LogHistory, since: datetime) -> bool:
+    """Return whether the store may lack releases that were approved after a given time."""
+    return any(since < gap.entry.at for gap in history.find(index_keys.GAPS, newest=1))
 
 
 def is_only_in_earlier_log(history: LogHistory, product: str, version: str | None = None) -> bool:
-    """Return whether a version, or any version of a product, was released only before the store begins."""
-    label, lists = index_keys.released(product, version), history.find(index_keys.SKIPPED_RELEASES)
-    is_listed = any(_hash(label) in read_body(one.entry, EarlierReleases).earlier_releases for one in lists)
+    """Return whether a version, or any version of a product, is on the newest list but not in the store."""
+    label, lists = index_keys.released(product, version), history.find(index_keys.EARLIER_RELEASES, newest=1)
+    is_listed = any(_hash(label) in _read_list(stored.data) for stored in lists)
     return is_listed and not history.find(label, newest=1)
+
+
+@lru_cache(maxsize=1)
+def _read_list(entry: bytes) -> bytes:
+    return read_body(read_entry(entry), EarlierReleases).earlier_releases
 
 
 def _hash(label: str) -> bytes:

@@ -17,8 +17,8 @@ BLOCKS: Final = "blocks"
 CONFIRMATIONS: Final = "confirmations"
 COSIGNATURES: Final = "cosignatures"
 EARLIER_RELEASES: Final = "earlier releases"
-SKIPPED_RELEASES: Final = "skipped releases"
-"""The list of earlier releases in a store's first log. A store that has all logs has no such entry."""
+GAPS: Final = "gaps"
+"""The key for the first entry of a log if the store lacks earlier logs, or outcomes that the log inherits."""
 
 
 def ceremony(request: str) -> str:

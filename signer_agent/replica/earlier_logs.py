@@ -16,6 +16,7 @@ from quorumseal.kernel.entries import read_entry
 from quorumseal.wire.transport import FIRST_LOG, LogPage, LogSource, split_into_pages
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
+from signer_agent.replica.errors import unverifiable_response_error
 from signer_agent.replica.replica import Replica
 
 
@@ -49,6 +50,10 @@ class AllLogs:
             if origin is None and not (state and _starts_with_policy(page, state.policy.lineage[0])):
                 reason = "The coordinator does not have the organization's first log"
                 raise UserFacingError("log.missing", reason, "Ask the operator to restore the earlier logs.")
+            # If the download could end here, the agent would act on an old state that lacks revocations, and
+            # that former members can extend with a retired log key.
+            if not page.origin or (page.is_last and page.origin not in origins):
+                raise unverifiable_response_error("sent earlier logs that do not lead to the recent logs")
             if page.origin not in origins:
                 return page
             origin, start = origins[0], 0
