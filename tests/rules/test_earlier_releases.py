@@ -11,15 +11,16 @@ from quorumseal.kernel.witness_checks import PolicyEntryBody
 from quorumseal.rules import index_keys
 from quorumseal.rules.earlier_releases import (
     EarlierReleases,
+    find_unlisted_gap,
+    has_gap_since,
     is_only_in_earlier_log,
     list_earlier_releases,
-    starts_with_list,
 )
 from quorumseal.rules.log_state import append_entry, start_log
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.policy_lookup import has_old_index
 from quorumseal.rules.proposals import Proposal, build_signed_policy
-from tests.harness.documents import subject
+from tests.harness.documents import MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.kernel.results import OK
 from tests.rules.submission_helpers import asks
@@ -63,7 +64,7 @@ def has_list(org: InMemoryOrg) -> bool:
     """Return whether the current log has a valid list, on which readers with and without old logs agree."""
     found = org.store.find(index_keys.EARLIER_RELEASES)
     is_accepted = any(stored.position > org.state.first for stored in found)
-    assert starts_with_list(skipping_old_logs(org).store) == is_accepted
+    assert (find_unlisted_gap(skipping_old_logs(org).store) is None) == is_accepted
     return is_accepted
 
 
@@ -78,7 +79,27 @@ def test_the_list_has_exactly_the_released_products_and_versions() -> None:
     assert not is_only_in_earlier_log(reader, "gadget", "1.0")
     assert has_list(org)
     assert not has_old_index(reader)
-    assert not starts_with_list(org.store)
+    assert find_unlisted_gap(org.store) is None
+
+
+@pytest.mark.parametrize("logs_list", [True, False])
+def test_a_reader_notices_releases_that_were_cut_from_a_finished_log(logs_list: bool) -> None:
+    org = old_org()
+    org.adopt(plan_log(org))
+    reader = skipping_old_logs(org)
+    org.release("4.0")
+    started_at, proposal = org.now, plan_log(org, "acme/3")
+    assert not has_gap_since(reader.store, started_at - MINUTE)
+    if logs_list:
+        org.adopt(proposal)
+    else:
+        log_without_list(org, proposal)
+    for stored in org.store.entries[org.state.first :]:
+        reader.state = append_entry(reader.state, stored.entry, reader.store, at=org.now)
+    assert is_only_in_earlier_log(reader.store, "widget", "4.0") == logs_list
+    assert (find_unlisted_gap(reader.store) is None) == logs_list
+    assert has_gap_since(reader.store, started_at - MINUTE)
+    assert not has_gap_since(org.store, started_at - MINUTE)
 
 
 @pytest.mark.parametrize("action", ["release", "break-glass"])
