@@ -71,6 +71,8 @@ class ProcessOrg:
         """Additional environment variables for processes that start from now on."""
         self.forks = not os.environ.get("QUORUMSEAL_DEEP")
         """Whether to use the fork server. Forks are fast, but share a hash seed and hide missing imports."""
+        self.launcher: list[str] = []
+        """A command, such as ``nsenter``, that wraps the processes that start from now on."""
         self._started: list[subprocess.Popen[str]] = []
         self._coordinators: dict[str, subprocess.Popen[str]] = {}
 
@@ -85,8 +87,8 @@ class ProcessOrg:
         own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
-        process = (ForkedProcess if is_forked else subprocess.Popen)(
-            [sys.executable, "-m", "quorumseal", *shlex.split(line)],
+        process = (ForkedProcess if is_forked and not self.launcher else subprocess.Popen)(
+            [*self.launcher, sys.executable, "-m", "quorumseal", *shlex.split(line)],
             cwd=directory,
             env={**own, "HOME": str(directory), **self.environment},
             text=True,

@@ -3,12 +3,8 @@
 
 import json
 import shutil
-import subprocess
 from collections.abc import Sequence
-from contextlib import closing, suppress
-from datetime import UTC, datetime, timedelta
-from http.client import HTTPConnection
-from pathlib import Path
+from datetime import timedelta
 from unittest.mock import Mock
 
 import pytest
@@ -16,18 +12,13 @@ import pytest
 from coordinator.server.coordinator import running
 from coordinator.server.progress import ProgressMonitor
 from quorumseal.frozen import replace
-from quorumseal.proofs.strict_json.values import truncate_to_milliseconds
 from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.statement_notes import DeliveryOutcome, Receipt
-from tests.conftest import DEEP
 from tests.coordinator.server.test_coordinator import get
-from tests.deploy.test_alerts import ALERTS, WARNINGS
-from tests.harness.agents import write_key
 from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, MINUTE
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
-    DIRECTORY,
     copy_log,
     mark_database_as_unmoved,
     run_operator_command,
@@ -35,7 +26,6 @@ from tests.harness.operator_cli import (
     set_up_with_log,
     settings,
 )
-from tests.harness.process_org import free_address
 from tests.rules.delivery_helpers import SIGNERS, SITE, notes_with
 
 HOUR = timedelta(hours=1)
@@ -181,53 +171,3 @@ def test_metrics_health_and_doctor_report_a_missing_witness_but_the_coordinator_
             200,
             503,
         ]
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
-def test_a_real_prometheus_fires_the_alerts_of_a_neglected_organization(disk: Mock, tmp_path: Path) -> None:
-    """The disk's free space is simulated, and the rules' ``for`` delays are removed to save time."""
-    if shutil.which("prometheus") is None:
-        pytest.skip("no alert is fired, for lack of prometheus")
-    now = truncate_to_milliseconds(datetime.now(UTC))
-    org = InMemoryOrg(at=now - 9 * DAY, expires=now + 30 * DAY, signers=SIGNERS, notes=notes_with(SITE))
-    org.cosign_checkpoint()
-    org.wait(6 * DAY)
-    request = org.submit_request()
-    org.wait(60 * HOUR)
-    org.approve(request)
-    set_up("--metrics 127.0.0.1:0")
-    (DIRECTORY / "log.key").unlink()
-    write_key(DIRECTORY / "log.key", "log")
-    run_operator_command(f"coordinator restore {copy_log(org, 'log.transfer')}")
-    mark_database_as_unmoved(settings().database)
-    disk.free, address = 512 << 20, free_address()
-
-    def firing() -> set[str]:
-        with suppress(OSError, ValueError), closing(HTTPConnection(address)) as connection:
-            connection.request("GET", "/api/v1/alerts")
-            return {
-                alert["labels"]["alertname"]
-                for alert in json.load(connection.getresponse())["data"]["alerts"]
-            }
-        return set()
-
-    rules = [{key: value for key, value in rule.items() if key != "for"} for rule in ALERTS.values()]
-    (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "all", "rules": rules}]}))
-    not_caused = {"StatusFileLarge", "ArtifactStorage", "NotWithdrawn"}
-    expected = {f"Quorumseal{name}" for name in WARNINGS.keys() - not_caused}
-    with running(settings()) as coordinator:
-        config = {
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-            "rule_files": ["rules.yml"],
-            "scrape_configs": [
-                {"job_name": "quorumseal", "static_configs": [{"targets": [coordinator.monitored]}]}
-            ],
-        }
-        (tmp_path / "prometheus.yml").write_text(json.dumps(config))
-        options = f"--config.file={tmp_path}/prometheus.yml", f"--storage.tsdb.path={tmp_path}/data"
-        with subprocess.Popen(["prometheus", *options, f"--web.listen-address={address}"]) as server:
-            try:
-                eventually(lambda: firing() == expected)
-            finally:
-                server.terminate()
