@@ -19,7 +19,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not responding."
-          action: "Run `journalctl -u quorumseal-coordinator` on that server to find the cause."
+          action: "Read that coordinator's application log to find the cause. If QuorumsealDown is firing too, resolve it first."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealstandbymissing"
       - alert: QuorumsealFault
         expr: quorumseal_fault{code!="add_on.failed"} > 0
@@ -57,7 +57,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The coordinator had an internal error, which indicates a bug."
-          action: "Report the output of `journalctl -u quorumseal-coordinator --grep 'internal error'`."
+          action: "Search the application log for 'internal error', and report those entries."
           runbook_url: "{{ $externalLabels.runbook_base }}docs/how-to/runbooks.md#quorumsealdefect"
       - alert: QuorumsealLogShrank
         expr: min(quorumseal_log_entries) < max(max_over_time(quorumseal_log_entries[1d]))

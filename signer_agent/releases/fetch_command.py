@@ -101,6 +101,7 @@ def _fetch_log(context: CommandContext, path: str) -> None:
         return
     as_of = time_text(state.witness_state.at)
     screen.say(Severity.PROVED, f"Exported the log as of {as_of} to {shell_quote(path)}.")
+    label = "For a restore, send the file to the operator. To read it on an air-gapped computer, run there:"
     screen.command(label, f"quorumseal list --from {name}")
 
 
