@@ -75,6 +75,9 @@ class Engines:
     @contextmanager
     def writing(self) -> Iterator[Connection]:
         """Open a write transaction that commits when the block ends, or rolls back if the block raises."""
+        # SQLite would keep writing to a deleted file, and the entries would vanish with the process.
+        if self.file is not None and not self.file.exists():
+            raise CannotWriteError("its file was deleted", "Stop the coordinator, and restore the database.")
         with self.translating_errors(), self._writes.begin() as connection:
             yield connection
 

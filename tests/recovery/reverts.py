@@ -89,8 +89,8 @@ def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     """Any new policy ends all blocks. This design was rejected, and no version had it."""
     fixed_adopted = log_state._stage_policy
 
-    def adopted(*arguments: Any) -> log_state.StagedEntry:
-        staged = fixed_adopted(*arguments)
+    def adopted(*arguments: Any, **options: Any) -> log_state.StagedEntry:
+        staged = fixed_adopted(*arguments, **options)
         return replace(staged, state=replace(staged.state, blocked=frozenset()))
 
     patch.setattr(log_state, "_stage_policy", adopted)
