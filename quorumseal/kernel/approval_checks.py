@@ -2,6 +2,7 @@
 """Verifies that a ceremony is approved (specification rules C1 to C7), and derives its commit's outcome."""
 
 from collections.abc import Sequence
+from datetime import datetime
 from functools import reduce
 
 from quorumseal.errors import require
@@ -10,6 +11,7 @@ from quorumseal.kernel.ceremony import Ceremony, add_decision, check_continues, 
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation
 from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.statements import Request
 from quorumseal.kernel.tally import check_approved, count
 
 
@@ -23,15 +25,14 @@ class Commit(Frozen):
     def outcome(self) -> Outcome:
         """The record of this commit in the list of outcomes."""
         request = self.ceremony.request
-        if request.action.releases:
-            return Outcome(commit=self.entry.digest)
-        revocation = Revocation(
-            product=request.product,
-            version=request.version,
-            artifacts=frozenset(artifact.digest.sha256 for artifact in request.artifacts),
-            until=self.ceremony.until,
-        )
+        revocation = None if request.action.releases else revocation_of(request, self.ceremony.until)
         return Outcome(commit=self.entry.digest, revocation=revocation)
+
+
+def revocation_of(request: Request, until: datetime | None) -> Revocation:
+    """Return what an approved revocation or hold applies to. ``until`` is the end of a hold."""
+    artifacts = frozenset(artifact.digest.sha256 for artifact in request.artifacts)
+    return Revocation(product=request.product, version=request.version, artifacts=artifacts, until=until)
 
 
 def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:

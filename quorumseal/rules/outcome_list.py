@@ -10,13 +10,14 @@ from functools import cached_property
 from typing import Final
 
 from quorumseal.frozen import Frozen
-from quorumseal.kernel.approval_checks import Commit
+from quorumseal.kernel.approval_checks import Commit, revocation_of
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome
+from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules import index_keys
-from quorumseal.rules.ceremony_state import CeremonyState, load_ceremony
+from quorumseal.rules.ceremony_state import CeremonyState, approved_request, load_ceremony
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policy_lookup import locate_inherited
 
@@ -112,7 +113,11 @@ def list_revocations(
 def _load_outcome(commit: StoredEntry, history: LogHistory) -> Outcome:
     outcome = _outcome_cache.get(digest := digest_of(commit.data))
     if outcome is None:
-        outcome = _outcome_cache[digest] = outcome_of(load_ceremony(history, commit.entry.ceremony or ""))
+        request = approved_request(history, commit)
+        # Only the end of a hold depends on the policy, and a year's policies take long to parse.
+        is_hold = request.action is Action.HOLD
+        until = load_ceremony(history, request.digest).ceremony.until if is_hold else None
+        outcome = _outcome_cache[digest] = Outcome(commit=digest, revocation=revocation_of(request, until))
     return outcome
 
 
