@@ -54,7 +54,7 @@ def request_release(team: ProcessOrg, version: str, reason: str, *failed: str, *
         (team.computer(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
     (team.computer("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
     line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{reason}'"
-    return str(team.run("rita", f"{line} --yes --json --no-approve").json["record"]["main"])
+    return str(team.run("rita", f"{line} --yes --json --no-approve").json["record"]["main_request"])
 
 
 def read_screen(team: ProcessOrg, who: str, line: str) -> str:

@@ -70,7 +70,7 @@ class AttachmentSet:
             self._findings[decision.digest] = self._findings_of(decision)
         return self._findings[decision.digest]
 
-    def despite(self, decision: Decision) -> tuple[str, ...]:
+    def accepted_warnings(self, decision: Decision) -> tuple[str, ...]:
         """Return the codes of the warnings that an approver accepted. A rejection accepts no warnings."""
         found = self.findings(decision) if isinstance(decision, Approval) else ()
         return tuple(dict.fromkeys(finding.code for finding in found if finding.is_warning))

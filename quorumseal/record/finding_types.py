@@ -6,7 +6,7 @@ the attachment's digest. Other signers and auditors can therefore see which warn
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Annotated, Final
+from typing import Annotated, ClassVar, Final
 
 from quorumseal.errors import require
 from quorumseal.frozen import replace
@@ -31,6 +31,9 @@ class Finding(JsonObject):
         says: A one-line description. Other people read it, so it must not say "you" or "this computer".
         quotes: Supporting details from the reviewed files, such as file names.
     """
+
+    OUTPUT_NAMES: ClassVar = {"mark": "severity", "says": "message", "quotes": "details"}
+    """Signed attachments use the attribute names. The API and ``--json`` output use these names."""
 
     code: Name
     mark: Severity

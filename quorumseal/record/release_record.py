@@ -48,14 +48,14 @@ class Verdict(Frozen):
     """A summary of a release's status, which is shown on the first line of its screens."""
 
     state: ReleaseState
-    condition: Validity | None
+    validity: Validity | None
     """The detailed validity of the release, or None if the release has not been approved."""
     break_glass: bool
     until: datetime | None
     """When the current state ends, such as at a request's deadline or at the end of a hold."""
-    alarms: int
+    critical_count: int
     """The number of critical findings."""
-    warnings: int
+    warning_count: int
 
 
 class PendingAction(StrEnum):
@@ -76,8 +76,8 @@ class PendingAction(StrEnum):
 class NextStep(Frozen):
     """A pending action, the people who are able to take it, and the digest of the request it applies to."""
 
-    who: tuple[str, ...]
-    do: PendingAction
+    signers: tuple[str, ...]
+    action: PendingAction
     request: str | None = None
 
 
@@ -103,7 +103,7 @@ class ReleaseRecord(Frozen):
     version: str
     as_of: datetime
     verdict: Verdict
-    main: str
+    main_request: str
     """The digest of the main request, which ``verdict``, ``findings``, and ``files`` describe."""
     requests: tuple[RequestRecord, ...]
     """All requests for this version, from oldest to newest."""
@@ -112,7 +112,7 @@ class ReleaseRecord(Frozen):
     files: tuple[NamedDigest, ...]
     evidence: tuple[NamedDigest, ...]
     witnesses: tuple[str, ...]
-    next: tuple[NextStep, ...]
+    next_steps: tuple[NextStep, ...]
     deliveries: tuple[DeliveryRecord, ...]
     """The state of the main request's files at each target that has a publisher under the active policy."""
 
@@ -132,7 +132,7 @@ class ReleaseRecord(Frozen):
     def awaits(self, name: str) -> bool:
         """Return whether the named signer can currently approve or veto an open request for this release."""
         deciding = (PendingAction.DECIDE, PendingAction.VETO)
-        return any(name in step.who and step.do in deciding for step in self.next)
+        return any(name in step.signers and step.action in deciding for step in self.next_steps)
 
 
 _STATES: Final = {
@@ -195,14 +195,14 @@ def make_record(
         version=ceremony_state.request.version,
         as_of=at,
         verdict=verdict,
-        main=main.digest,
+        main_request=main.digest,
         requests=requests,
         findings=main.findings,
         timeline=tuple(sorted(events, key=lambda event: event.at)),
         files=main.files,
         evidence=tuple(NamedDigest(name=item.name, digest=item.attachment) for item in evidence),
         witnesses=tuple(sorted(ceremony_state.witnessed)),
-        next=(
+        next_steps=(
             *_follow_up_steps(ceremony_state, verdict, requests, ceremonies, state),
             *_publish_steps(ceremony_state, deliveries, state),
             *_open_request_steps(requests, by_digest, state),
@@ -231,7 +231,7 @@ def _publish_steps(
 ) -> Iterator[NextStep]:
     if any(delivery.state is DeliveryState.NEEDS_PUBLISH for delivery in deliveries):
         people = _people_with_usable_keys(people_who_may_publish(main.request, state.policy), state)
-        yield NextStep(who=people, do=PendingAction.PUBLISH)
+        yield NextStep(signers=people, action=PendingAction.PUBLISH)
 
 
 def _choose_main(
@@ -246,7 +246,7 @@ def _choose_main(
     def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
         validity = validities.get(request.digest)
         if validity is None or validity.condition is Validity.UNWITNESSED:
-            has_stopped = request.ending is EndReason.COMMITTED and request.action is Action.REVOKE
+            has_stopped = request.end_reason is EndReason.COMMITTED and request.action is Action.REVOKE
             return True, not has_stopped, not request.is_open, not request.action.releases
         return False, list(_STATES).index(validity.condition), False, False
 
@@ -257,25 +257,25 @@ def _make_verdict(
     main: RequestRecord, ceremony_state: CeremonyState, validity: ValidityResult | None, at: datetime
 ) -> Verdict:
     state = ReleaseState.WAITING
-    ends: datetime | None = main.commits_at or main.deadline
+    ends: datetime | None = main.veto_deadline or main.deadline
     if validity is not None:
         state, ends = _STATES[validity.condition], validity.until
-    elif main.ending is EndReason.COMMITTED:
+    elif main.end_reason is EndReason.COMMITTED:
         # This is a hold or revocation of a release whose own entries were lost with an earlier log.
         ends = ceremony_state.ceremony.until
         state = (
             ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
         )
-    elif main.ending is not None:
-        state, ends = _ABORTED.get(main.ending, ReleaseState.CANCELLED), None
+    elif main.end_reason is not None:
+        state, ends = _ABORTED.get(main.end_reason, ReleaseState.CANCELLED), None
     marks = [shared.finding.mark for shared in main.findings]
     return Verdict(
         state=state,
-        condition=validity.condition if validity else None,
+        validity=validity.condition if validity else None,
         break_glass=main.action is Action.BREAK_GLASS,
         until=ends,
-        alarms=marks.count(Severity.CRITICAL),
-        warnings=marks.count(Severity.WARNING),
+        critical_count=marks.count(Severity.CRITICAL),
+        warning_count=marks.count(Severity.WARNING),
     )
 
 
@@ -293,36 +293,38 @@ def _follow_up_steps(
             deciders = (decision.decision.signer for decision in ceremony.decisions)
             involved = {*ceremony.request.requesters, *deciders}
             reporters = _people_with_usable_keys(involved, state)
-            yield NextStep(who=reporters, do=PendingAction.REPORT, request=ceremony.request.digest)
+            yield NextStep(signers=reporters, action=PendingAction.REPORT, request=ceremony.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
     if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
         requesters = _people_with_usable_keys(
             (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
         )
-        if verdict.condition in _FIXED_BY_NEW_REQUEST:
-            yield NextStep(who=requesters, do=PendingAction.ASK_AGAIN)
+        if verdict.validity in _FIXED_BY_NEW_REQUEST:
+            yield NextStep(signers=requesters, action=PendingAction.ASK_AGAIN)
         elif verdict.break_glass and verdict.state in (
             ReleaseState.NEEDS_WITNESS,
             ReleaseState.APPROVED,
             ReleaseState.LAPSED,
         ):
-            yield NextStep(who=requesters, do=PendingAction.RATIFY)
+            yield NextStep(signers=requesters, action=PendingAction.RATIFY)
     for waiting in state.cosignatures.commits:
         if waiting.request == main.request.digest and verdict.state is ReleaseState.NEEDS_WITNESS:
             absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
             names = sorted(witness.rpartition("/")[2] for witness in absent)
-            yield NextStep(who=tuple(names), do=PendingAction.WITNESS)
+            yield NextStep(signers=tuple(names), action=PendingAction.WITNESS)
 
 
 def _open_request_steps(
     requests: Iterable[RequestRecord], ceremonies: Mapping[str, CeremonyState], state: LogState
 ) -> Iterator[NextStep]:
     for request in requests:
-        if request.commits_at is not None or request.is_in_veto_window:
+        if request.veto_deadline is not None or request.is_in_veto_window:
             holders = who_could_veto(ceremonies[request.digest].ceremony, state.blocked)
-            yield NextStep(who=holders, do=PendingAction.VETO, request=request.digest)
-        elif request.awaits:
-            yield NextStep(who=request.awaits, do=PendingAction.DECIDE, request=request.digest)
+            yield NextStep(signers=holders, action=PendingAction.VETO, request=request.digest)
+        elif request.pending_approvers:
+            yield NextStep(
+                signers=request.pending_approvers, action=PendingAction.DECIDE, request=request.digest
+            )
 
 
 def _steps_after_policy_change(
@@ -335,17 +337,19 @@ def _steps_after_policy_change(
     for request, ceremony in zip(requests, ceremonies, strict=True):
         if is_resumable(ceremony, ceremonies, state, at=at):
             if is_from_job(ceremony):
-                yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
+                yield NextStep(
+                    signers=(request.requester,), action=PendingAction.RERUN_JOB, request=request.digest
+                )
             else:
                 yield NextStep(
-                    who=(ceremony.request.signer,), do=PendingAction.RESUME, request=request.digest
+                    signers=(ceremony.request.signer,), action=PendingAction.RESUME, request=request.digest
                 )
         elif (
-            names := who_can_renew(ceremony, ceremonies, request.awaits, state, history)
-            if request.awaits
+            names := who_can_renew(ceremony, ceremonies, request.pending_approvers, state, history)
+            if request.pending_approvers
             else ()
         ):
-            yield NextStep(who=names, do=PendingAction.RENEW, request=request.digest)
+            yield NextStep(signers=names, action=PendingAction.RENEW, request=request.digest)
 
 
 def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:

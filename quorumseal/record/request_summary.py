@@ -40,13 +40,13 @@ class SharedFinding(Frozen):
 class CountedApproval(Frozen):
     """An approval that counts toward a request's quorum."""
 
-    who: str
+    signer: str
     by_passkey: bool
     key_kind: KeyKind
     at: datetime
-    despite: tuple[str, ...]
+    accepted_warnings: tuple[str, ...]
     """The codes of the warnings that the approver accepted."""
-    wrote: str | None = None
+    comment: str | None = None
     """The approver's comment, which is untrusted text."""
     is_renewed: bool = False
     """Whether it repeats an approval from before a policy change, without a new review."""
@@ -56,10 +56,15 @@ class RoleRecord(Frozen):
     """One role that a request requires: how many approvals the role needs, and who has signed for it."""
 
     role: str
-    needs: int
-    signed: tuple[CountedApproval, ...]
-    awaits: tuple[str, ...]
+    threshold: int
+    approvals: tuple[CountedApproval, ...]
+    pending_approvers: tuple[str, ...]
     """The people who can approve for this role now. Signers whose keys are blocked are excluded."""
+
+    @property
+    def missing(self) -> int:
+        """The number of approvals that this role still needs."""
+        return self.threshold - len(self.approvals)
 
 
 class RequestRecord(Frozen):
@@ -69,25 +74,25 @@ class RequestRecord(Frozen):
     action: Action
     ratifies: bool
     requester: str
-    by_machine: str | None
+    machine_signer: str | None
     """The machine signer that made the request on behalf of the requester, if there was one."""
     reason: str | None
     files: tuple[NamedDigest, ...]
     waivers: tuple[str, ...]
-    lifts: tuple[str, ...]
+    lifted_entries: tuple[str, ...]
     lasts: Hidden[timedelta | None]
     is_open: bool
-    asked_at: datetime
+    requested_at: datetime
     ended_at: datetime | None
     """When the request ended, or None if the log does not record an ending yet."""
     deadline: datetime
-    commits_at: datetime | None
+    veto_deadline: datetime | None
     """When the veto window ends, or None if the request is not in a veto window."""
-    ending: EndReason | None
+    end_reason: EndReason | None
     is_interrupted: bool
     """Whether the request was ended by a policy change."""
     ended_by: tuple[str, ...]
-    seats: tuple[RoleRecord, ...]
+    roles: tuple[RoleRecord, ...]
     findings: Hidden[tuple[SharedFinding, ...]]
     """The findings from all requests for the same files, so that a new request cannot erase a warning."""
 
@@ -104,20 +109,25 @@ class RequestRecord(Frozen):
         return "break-glass release" if self.action is Action.BREAK_GLASS else self.kind
 
     @property
-    def awaits(self) -> tuple[str, ...]:
+    def pending_approvers(self) -> tuple[str, ...]:
         """The names of everyone who can approve the request now, in any role."""
-        return tuple(sorted({name for role in self.seats for name in role.awaits}))
+        return tuple(sorted({name for role in self.roles for name in role.pending_approvers}))
+
+    @property
+    def approvals(self) -> list[CountedApproval]:
+        """The approvals that count toward the quorum, in any role."""
+        return [approval for role in self.roles for approval in role.approvals]
 
     @property
     def key_kinds(self) -> list[tuple[str, KeyKind]]:
         """The name and the kind of key of each approver who counts toward the quorum."""
-        return [(approval.who, approval.key_kind) for role in self.seats for approval in role.signed]
+        return [(approval.signer, approval.key_kind) for approval in self.approvals]
 
     @property
     def is_in_veto_window(self) -> bool:
         """Whether this is an open break-glass request that has its quorum but can still be vetoed.
 
-        This can be true while ``commits_at`` is None, if this version cannot read the policy settings.
+        This can be true while ``veto_deadline`` is None, if this version cannot read the policy settings.
         """
         return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
 
@@ -126,14 +136,14 @@ class RequestRecord(Frozen):
 
         A phone does not inspect the files. It only signs the findings that other approvers reported.
         """
-        phones = {approval.who for role in self.seats for approval in role.signed if approval.by_passkey}
+        phones = {approval.signer for approval in self.approvals if approval.by_passkey}
         finders = tuple(name for name in shared.signed_by if name not in phones)
         return SharedFinding(finding=shared.finding, signed_by=finders or shared.signed_by)
 
     @property
     def missing(self) -> int:
         """The number of required approvals that are still missing."""
-        return sum(role.needs - len(role.signed) for role in self.seats)
+        return sum(role.missing for role in self.roles)
 
 
 def record_requests(
@@ -172,7 +182,7 @@ def record_requests(
             action=request.action,
             ratifies=follows_break_glass and request.action is Action.RELEASE,
             requester=request.on_behalf_of or request.signer,
-            by_machine=request.on_behalf_of and request.signer,
+            machine_signer=request.on_behalf_of and request.signer,
             reason=attached.reason(request),
             files=tuple(
                 NamedDigest(
@@ -181,17 +191,17 @@ def record_requests(
                 for subject in request.artifacts
             ),
             waivers=tuple(sorted(request.waivers)),
-            lifts=tuple(sorted(request.lifts)),
+            lifted_entries=tuple(sorted(request.lifts)),
             lasts=ceremony.rule.lasts if ceremony.rule else None,
             is_open=end_reason is None,
-            asked_at=ceremony_state.chain[0].entry.at,
+            requested_at=ceremony_state.chain[0].entry.at,
             ended_at=ceremony_state.ended_at,
             deadline=min(ceremony_state.deadline, commit_cutoff(ceremony)),
-            commits_at=None if end_reason else commits_at(ceremony_state, state),
-            ending=end_reason,
+            veto_deadline=None if end_reason else commits_at(ceremony_state, state),
+            end_reason=end_reason,
             is_interrupted=ceremony_state.is_interrupted,
             ended_by=_find_who_ended(ceremony_state, tally, end_reason),
-            seats=_record_roles(ceremony_state, tally, turns, attached, void),
+            roles=_record_roles(ceremony_state, tally, turns, attached, void),
             findings=findings[_subject_of(ceremony_state)],
         )
         if ceremony_state.is_committed and request.action.releases:
@@ -251,23 +261,23 @@ def _record_roles(
         by_passkey = name in tally.by_passkey
         keys = (signed.key for _, signed in approvals[name] if signed.key.id not in void)
         return CountedApproval(
-            who=name,
+            signer=name,
             by_passkey=by_passkey,
             key_kind=KeyKind.of(next(key for key in keys if key.is_passkey == by_passkey)),
             is_renewed=all(map(attached.renews, decisions)),
             at=approvals[name][-1][0],
-            despite=tuple(
-                dict.fromkeys(code for decision in decisions for code in attached.despite(decision))
+            accepted_warnings=tuple(
+                dict.fromkeys(code for decision in decisions for code in attached.accepted_warnings(decision))
             ),
-            wrote=next((reason for reason in reversed(reasons) if reason is not None), None),
+            comment=next((reason for reason in reversed(reasons) if reason is not None), None),
         )
 
     return tuple(
         RoleRecord(
             role=role_tally.role,
-            needs=role_tally.threshold,
-            signed=tuple(map(counted_approval, role_tally.signers)),
-            awaits=turns.get(role_tally.role, ()),
+            threshold=role_tally.threshold,
+            approvals=tuple(map(counted_approval, role_tally.signers)),
+            pending_approvers=turns.get(role_tally.role, ()),
         )
         for role_tally in tally.seats
     )

@@ -47,7 +47,7 @@ MAX_FINDINGS_WITH_QUOTES: Final = 5
 def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False) -> None:
     """Draw the complete ``show`` screen for a release. With ``explain``, include all events and digests."""
     draw_verdict(screen, record, viewer)
-    main = record.request(record.main)
+    main = record.request(record.main_request)
     shown = [request for request in record.requests if request.is_open or request is main]
     for request in shown:
         _draw_exceptions(screen, request)
@@ -80,7 +80,7 @@ def draw_review(
     """
     reviewed, own = record.request(request), arrange_findings(found)
     screen.say(*request_line(record, reviewed, viewer))
-    if request != record.main or record.verdict.state is not ReleaseState.WAITING:
+    if request != record.main_request or record.verdict.state is not ReleaseState.WAITING:
         screen.say(*verdict_line(record, viewer))
     seen = set(map(as_unverified_claim, own))
     from_others = [shared for shared in reviewed.findings if shared.finding not in seen]
@@ -100,7 +100,7 @@ def draw_review(
     draw_approvals(screen, reviewed, viewer, with_reasons=True)
     if reviewed.reason is not None:
         screen.line()
-        screen.line(f"Reason given by {reviewed.by_machine or reviewed.requester}")
+        screen.line(f"Reason given by {reviewed.machine_signer or reviewed.requester}")
         screen.quote(reviewed.reason)
 
 
@@ -113,7 +113,7 @@ def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
 def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
     for request in record.requests:
         if request.is_open and (
-            request.digest != record.main or record.verdict.state is not ReleaseState.WAITING
+            request.digest != record.main_request or record.verdict.state is not ReleaseState.WAITING
         ):
             screen.say(*request_line(record, request, viewer), indent=indent)
 
@@ -140,7 +140,7 @@ def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) 
     for name, record in zip(names, records, strict=True):
         severity, predicate = verdict_phrase(record, viewer)
         status = re.sub(r"\b(is|was) ", "", predicate, count=1)  # A table cell is a fragment without a verb.
-        warnings = record.verdict.alarms + record.verdict.warnings
+        warnings = record.verdict.critical_count + record.verdict.warning_count
         if warnings and severity is Severity.WAITING:
             status += f"; {count_text(warnings, 'warning')}"
         if summary := delivery_summary(record):
@@ -157,49 +157,48 @@ def draw_approvals(
     screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False
 ) -> None:
     """Draw a row for each role that a request requires, showing who has approved and who still can."""
-    if not request.seats:
+    if not request.roles:
         return
-    needed = sum(role.needs for role in request.seats)
+    needed = sum(role.threshold for role in request.roles)
     subject = "" if request.kind == "release" else f" for the {request.noun}"
     screen.line()
     screen.line(f"Approvals{subject} ({needed - request.missing} of {needed})")
-    width = max(len(role.role) for role in request.seats)
+    width = max(len(role.role) for role in request.roles)
     # A committed request once had its quorum, so an approval can be missing only if its key was revoked.
-    empty = "the approver's key was revoked" if request.ending is EndReason.COMMITTED else "no approvals"
-    for role in request.seats:
+    empty = "the approver's key was revoked" if request.end_reason is EndReason.COMMITTED else "no approvals"
+    for role in request.roles:
         status = "; ".join(_role_status(role, viewer)) or empty
         screen.item(role.role.ljust(width), status, mark=_role_severity(role, request))
-        for approval in role.signed if with_reasons else ():
-            if approval.wrote is not None:
-                screen.add(f"Comment from {approval.who}", indent=GAP)
-                screen.quote(approval.wrote, indent=GAP * 2, max_lines=3)
+        for approval in role.approvals if with_reasons else ():
+            if approval.comment is not None:
+                screen.add(f"Comment from {approval.signer}", indent=GAP)
+                screen.quote(approval.comment, indent=GAP * 2, max_lines=3)
 
 
 def _role_severity(role: RoleRecord, request: RequestRecord) -> Severity:
-    if any(approval.despite for approval in role.signed):
+    if any(approval.accepted_warnings for approval in role.approvals):
         return Severity.WARNING
-    if len(role.signed) == role.needs:
+    if len(role.approvals) == role.threshold:
         return Severity.PROVED
     return Severity.WAITING if request.is_open else Severity.FACT
 
 
 def _role_status(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
     def approver(approval: CountedApproval) -> str:
-        name = "you" if approval.who == viewer.name else approval.who
+        name = "you" if approval.signer == viewer.name else approval.signer
         if approval.is_renewed:
             return f"{name} (renewed)"
         return f"{name} (by passkey)" if approval.by_passkey else name
 
-    if without_warnings := [approver(approval) for approval in role.signed if not approval.despite]:
-        yield ", ".join(without_warnings)
-    for approval in role.signed:
-        if approval.despite:
-            yield f"{approver(approval)} (accepted {count_text(len(approval.despite), 'warning')})"
-    missing = role.needs - len(role.signed)
-    if missing and role.awaits:
-        yield f"waiting {awaited_text(role.awaits, missing, viewer)}"
-    elif missing and role.signed:
-        yield f"{count_text(missing, 'approval')} missing"
+    if unwarned := [approver(approval) for approval in role.approvals if not approval.accepted_warnings]:
+        yield ", ".join(unwarned)
+    for approval in role.approvals:
+        if approval.accepted_warnings:
+            yield f"{approver(approval)} (accepted {count_text(len(approval.accepted_warnings), 'warning')})"
+    if role.missing and role.pending_approvers:
+        yield f"waiting {awaited_text(role.pending_approvers, role.missing, viewer)}"
+    elif role.missing and role.approvals:
+        yield f"{count_text(role.missing, 'approval')} missing"
 
 
 def _draw_warning_count(screen: Screen, findings: Sequence[Finding], request: RequestRecord) -> None:
@@ -216,8 +215,8 @@ def exceptions_of(request: RequestRecord) -> Iterator[str]:
     if request.waivers:
         waived = names_text(request.waivers, limit=len(request.waivers))
         yield f"The {request.noun} waives these checks: {waived}."
-    if request.lifts:
-        lifted = count_text(len(request.lifts), "hold or revocation", "holds or revocations")
+    if request.lifted_entries:
+        lifted = count_text(len(request.lifted_entries), "hold or revocation", "holds or revocations")
         yield f"The {request.noun} lifts {lifted}, so the affected version or files can be used again."
 
 
@@ -234,8 +233,8 @@ def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
 def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
     """Draw who made the request, what they requested, and which images and files it covers."""
     who = request.requester
-    if request.by_machine is not None:
-        who = f"{request.by_machine}, on behalf of {request.requester},"
+    if request.machine_signer is not None:
+        who = f"{request.machine_signer}, on behalf of {request.requester},"
     what = "the permanent revocation of" if request.action is Action.REVOKE else "a hold on"
     duration = (
         f" for {duration_text(request.lasts)}" if request.action is Action.HOLD and request.lasts else ""
@@ -258,7 +257,11 @@ def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
     """Draw each author's latest incident report, for the people who ratify a break-glass release."""
-    reports = {event.who: event.wrote for event in record.timeline if event.what == REPORTED and event.wrote}
+    reports = {
+        event.signer: event.comment
+        for event in record.timeline
+        if event.description == REPORTED and event.comment
+    }
     for author, report in reports.items():
         screen.line()
         screen.line(f"Incident report from {author}")
@@ -273,10 +276,8 @@ def _draw_unreported_warnings(
     This prevents a malicious approver from hiding a warning by signing an empty list of findings.
     """
     codes = {finding.code for finding in own if finding.is_warning} - REVIEWER_SPECIFIC_WARNINGS
-    approvals = (
-        approval for role in request.seats for approval in role.signed if approval.who != viewer.name
-    )
-    if names := [approval.who for approval in approvals if not codes <= set(approval.despite)]:
+    approvals = (approval for approval in request.approvals if approval.signer != viewer.name)
+    if names := [approval.signer for approval in approvals if not codes <= set(approval.accepted_warnings)]:
         message = f"{names_text(names)} did not report some of these warnings when approving."
         screen.say(Severity.WARNING, f"{message} Ask them which files they compared.", indent=GAP)
 
@@ -300,15 +301,16 @@ def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: boo
         before, day = day, day_text(event.at)
         label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"
         screen.item(label, event_text(event))
-        if event.wrote is not None:
-            screen.quote(event.wrote, indent=" " * (len(label) + 4), max_lines=6)
+        if event.comment is not None:
+            screen.quote(event.comment, indent=" " * (len(label) + 4), max_lines=6)
 
 
 def event_text(event: TimelineEvent) -> str:
     """Describe an event in one line, such as ``alice approved (accepted 1 warning)``."""
-    accepted = f" (accepted {count_text(len(event.despite), 'warning')})" if event.despite else ""
-    until = "" if event.until is None else f" to {time_text(event.until)}"
-    return f"{event.who} {event.what}{accepted}{until}" if event.who else event.what
+    codes = event.accepted_warnings
+    accepted = f" (accepted {count_text(len(codes), 'warning')})" if codes else ""
+    until = "" if event.new_deadline is None else f" to {time_text(event.new_deadline)}"
+    return f"{event.signer} {event.description}{accepted}{until}" if event.signer else event.description
 
 
 def draw_findings(screen: Screen, found: Sequence[Finding]) -> None:

@@ -67,9 +67,9 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
     A release gets a check mark only if it has no warnings and no exceptions. If ``brief`` is true, the
     phrase is shortened for use in a list.
     """
-    verdict, main = record.verdict, record.request(record.main)
+    verdict, main = record.verdict, record.request(record.main_request)
     until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
-    warnings = verdict.alarms + verdict.warnings
+    warnings = verdict.critical_count + verdict.warning_count
     bundle = "" if brief else ", and its bundle is ready"
     match verdict.state:
         case ReleaseState.WAITING:
@@ -83,7 +83,7 @@ def verdict_phrase(record: ReleaseRecord, viewer: Viewer, *, brief: bool = True)
             return Severity.WARNING, f"is valid only{until} as a break-glass release{bundle}"
         case ReleaseState.APPROVED if warnings:
             return Severity.WARNING, f"is approved with {count_text(warnings, 'warning')}{bundle}"
-        case ReleaseState.APPROVED if main.waivers or main.lifts:
+        case ReleaseState.APPROVED if main.waivers or main.lifted_entries:
             return Severity.WARNING, f"is approved with an exception{bundle}"
         case ReleaseState.APPROVED if any(
             request.is_open and not request.action.releases for request in record.requests
@@ -99,8 +99,8 @@ def _stopped_text(record: ReleaseRecord, main: RequestRecord, until: str) -> tup
     match record.verdict.state:
         case ReleaseState.HELD:
             return Severity.CRITICAL, f"is on hold{until}"
-        case _ if record.verdict.condition in _INVALID_TEXTS:
-            return Severity.CRITICAL, _INVALID_TEXTS[record.verdict.condition]
+        case _ if record.verdict.validity in _INVALID_TEXTS:
+            return Severity.CRITICAL, _INVALID_TEXTS[record.verdict.validity]
         case ReleaseState.REVOKED:
             return Severity.CRITICAL, "is revoked"
         case ReleaseState.LAPSED:
@@ -125,18 +125,18 @@ def _ended_text(request: RequestRecord) -> str:
     if request.is_interrupted:
         return "was interrupted by a policy change"
     by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
-    return _END_REASON_TEXTS[request.ending or EndReason.EXPIRED] + by
+    return _END_REASON_TEXTS[request.end_reason or EndReason.EXPIRED] + by
 
 
 def _waiting_text(record: ReleaseRecord, request: RequestRecord, viewer: Viewer, *, brief: bool) -> str:
-    if request.commits_at is not None:
+    if request.veto_deadline is not None:
         outcome = f". If no one vetoes it, its bundle will be ready after that time, {_ONCE_WITNESSED}"
-        return f"can be vetoed until {time_text(request.commits_at)}{'' if brief else outcome}"
+        return f"can be vetoed until {time_text(request.veto_deadline)}{'' if brief else outcome}"
     if request.is_in_veto_window:
         return "has reached its quorum, and can take effect at any moment unless someone vetoes it"
     remaining = distance_text(request.deadline, at=record.as_of).removeprefix("just ")
     deadline = f"; deadline {remaining}" if brief else f". The deadline is {remaining}"
-    if not request.awaits:
+    if not request.pending_approvers:
         return f"is still open, but no one is left who can approve it{deadline}"
     return missing_text(request, viewer, limit=4) + deadline
 
@@ -147,13 +147,14 @@ def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LIS
     The names are grouped by role if a single list would wrongly suggest that any of these people can
     provide the missing approvals.
     """
-    roles = [role for role in request.seats if role.awaits and len(role.signed) < role.needs]
-    if len({role.awaits for role in roles}) < 2 or len(request.awaits) <= request.missing:
-        return f"is waiting {awaited_text(request.awaits, request.missing, viewer, limit=limit)}"
-    if sum(len(role.awaits) for role in roles) > limit:
-        you = " (you can approve)" if viewer.name in request.awaits else ""
+    roles = [role for role in request.roles if role.pending_approvers and role.missing > 0]
+    pending = request.pending_approvers
+    if len({role.pending_approvers for role in roles}) < 2 or len(pending) <= request.missing:
+        return f"is waiting {awaited_text(pending, request.missing, viewer, limit=limit)}"
+    if sum(len(role.pending_approvers) for role in roles) > limit:
+        you = " (you can approve)" if viewer.name in pending else ""
         return f"is waiting for {names_text(role.role for role in roles)}{you}"
-    parts = (awaited_text(role.awaits, role.needs - len(role.signed), viewer) for role in roles)
+    parts = (awaited_text(role.pending_approvers, role.missing, viewer) for role in roles)
     return "is waiting " + ", and ".join(parts)
 
 
@@ -172,18 +173,18 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
     release = f"{record.product}@{record.version}"
     several = sum(request.is_open for request in record.requests) > 1
     commands: list[tuple[str, str]] = []
-    for step in sorted(record.next, key=lambda step: viewer.name in step.who):
-        is_ambiguous = several and step.do is not PendingAction.REPORT
+    for step in sorted(record.next_steps, key=lambda step: viewer.name in step.signers):
+        is_ambiguous = several and step.action is not PendingAction.REPORT
         which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
-        if step.do in (PendingAction.RESUME, PendingAction.RENEW):
+        if step.action in (PendingAction.RESUME, PendingAction.RENEW):
             commands += _commands_after_policy_change(step, viewer)
             continue
-        if step.do is PendingAction.PUBLISH and viewer.name not in step.who:
-            label = f"To deliver it, ask {names_text(step.who, 'or', limit=4)} to run:"
+        if step.action is PendingAction.PUBLISH and viewer.name not in step.signers:
+            label = f"To deliver it, ask {names_text(step.signers, 'or', limit=4)} to run:"
             commands.append((label, f"quorumseal publish {release}"))
             continue
         if _needs_others_to_stop_release(step, record, viewer):
-            label = f"Call {names_text(step.who, 'or', limit=3)} and ask them to run:"
+            label = f"Call {names_text(step.signers, 'or', limit=3)} and ask them to run:"
             commands.append((label, f"quorumseal approve {release}{which}"))
             continue
         for label, subcommand, options in _commands_for(step, record, viewer):
@@ -202,17 +203,17 @@ def next_commands(record: ReleaseRecord, viewer: Viewer) -> list[tuple[str, str]
 
 def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:
     """Yield the ``--reapprove`` commands, which take no release because they cover all affected requests."""
-    if step.do is PendingAction.RENEW:
-        if viewer.name in step.who:
+    if step.action is PendingAction.RENEW:
+        if viewer.name in step.signers:
             yield "To renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
-    elif viewer.name in step.who:
+    elif viewer.name in step.signers:
         yield (
             "To resume your requests under the new policy:",
             f"quorumseal request --reapprove{viewer.options}",
         )
     else:
         yield (
-            f"To resume the request under the new policy, ask {names_text(step.who)} to run:",
+            f"To resume the request under the new policy, ask {names_text(step.signers)} to run:",
             "quorumseal request --reapprove",
         )
 
@@ -243,21 +244,21 @@ def _needs_others_to_stop_release(step: NextStep, record: ReleaseRecord, viewer:
     The viewer should call those people instead of waiting, because users can still install the release.
     """
     is_stop = step.request is not None and not record.request(step.request).action.releases
-    return is_stop and step.do is PendingAction.DECIDE and viewer.name not in step.who
+    return is_stop and step.action is PendingAction.DECIDE and viewer.name not in step.signers
 
 
 def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
     """Yield the label, subcommand, and options that the viewer needs for a step, if the viewer can act."""
-    is_mine = viewer.name in step.who
+    is_mine = viewer.name in step.signers
     # Do not suggest a reminder after recent activity. The coordinator limits the rate of reminders.
     can_remind = all(event.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for event in record.timeline)
-    match step.do:
+    match step.action:
         case PendingAction.DECIDE if is_mine:
             yield "To review and approve it:", "approve", ""
         case PendingAction.DECIDE if (
             can_remind and step.request and viewer.name == record.request(step.request).requester
         ):
-            yield f"To remind {names_text(step.who, limit=3)}:", "remind", ""
+            yield f"To remind {names_text(step.signers, limit=3)}:", "remind", ""
         case PendingAction.VETO if is_mine:
             yield "To veto it:", "reject", " --reason TEXT"
         case PendingAction.DECIDE | PendingAction.WITNESS | PendingAction.VETO:

@@ -57,7 +57,8 @@ class ReleaseEvents:
     ) -> None:
         self._record, self._state, self._history = record, state, history
         self._ceremonies = {ceremony.request.digest: ceremony for ceremony in ceremonies}
-        self._main, self._ceremony = record.request(record.main), self._ceremonies[record.main]
+        self._main = record.request(record.main_request)
+        self._ceremony = self._ceremonies[record.main_request]
         self._name = f"{record.product} {record.version}"
 
     @property
@@ -77,7 +78,7 @@ class ReleaseEvents:
         The result can include notifications that were already sent or are not yet due.
         """
         record, verdict = self._record, self._record.verdict
-        if verdict.condition is Validity.UNLISTED:
+        if verdict.validity is Validity.UNLISTED:
             pass  # A new log can retire thousands of releases, and everyone is told about the new log.
         elif record.is_stopped:
             yield self._stopped_notice()
@@ -88,7 +89,7 @@ class ReleaseEvents:
             yield self._status_notice(
                 "lapsed", f"Do not use {self._name}: its break-glass approval expired", at=end
             )
-        elif verdict.condition is Validity.UNWITNESSED:
+        elif verdict.validity is Validity.UNWITNESSED:
             subject = f"Not witnessed in time: {self._name}"
             yield self._status_notice("unwitnessed", subject, at=self._ceremony.request.expires)
         elif verdict.state is ReleaseState.APPROVED:
@@ -121,7 +122,7 @@ class ReleaseEvents:
         notice = self._status_notice(str(verdict.state), f"Do not use {self._name}", at=since)
         notice = replace(notice, paragraphs=(*notice.paragraphs, "\n".join(advice)))
         # A policy change can invalidate hundreds of releases, and everyone is already told about that change.
-        if verdict.condition is Validity.REVOKED_KEY:
+        if verdict.validity is Validity.REVOKED_KEY:
             return replace(notice, to=notice.to | {AUDIT}, command="quorumseal request --reapprove")
         notice = replace(notice, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
@@ -135,7 +136,7 @@ class ReleaseEvents:
     def _find_stop_time(self) -> datetime:
         """Return when the release became invalid, which a policy or a related revocation can cause."""
         times = [self._ceremony.chain[-1].entry.at]
-        if self._record.verdict.condition is Validity.REVOKED_KEY:
+        if self._record.verdict.validity is Validity.REVOKED_KEY:
             times += [stored.entry.at for stored in self._history.find(index_keys.POLICIES, newest=1)]
         elif self._main.action.releases:
             validity = validity_of(self._ceremony, self._state, self._history, at=self._record.as_of)
@@ -206,7 +207,8 @@ class ReleaseEvents:
                 to, command, at = asked | able, publish, record.as_of
             elif delivery.state is DeliveryState.NOT_WITHDRAWN:
                 kind, subject = "not-withdrawn", f"Revoked, but not withdrawn from {target}: {name}"
-                to, about, at, advice = everybody(self._state), f"{record.main} {target}", record.as_of, ""
+                to, at, advice = everybody(self._state), record.as_of, ""
+                about = f"{record.main_request} {target}"
             else:
                 waiting += [delivery_line(delivery)] * (delivery.state is DeliveryState.NEEDS_PUBLISH)
                 continue
@@ -223,7 +225,7 @@ class ReleaseEvents:
         if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
         calendar = settings.calendar
-        for step in (step for step in self._record.next if step.do is PendingAction.REPORT):
+        for step in (step for step in self._record.next_steps if step.action is PendingAction.REPORT):
             ceremony = self._ceremonies[step.request or ""]
             start = ceremony.chain[-1].entry.at
             end = start + settings.report_within
@@ -231,9 +233,9 @@ class ReleaseEvents:
                 kind="report-due",
                 about=ceremony.request.digest,
                 at=min(half_time(start, end, calendar), end),
-                to=frozenset(step.who),
+                to=frozenset(step.signers),
                 subject=f"Incident report due for the break-glass release of {self._name}",
-                paragraphs=(f"{names_text(step.who, 'or')} must submit the report by {time_text(end)}.",),
+                paragraphs=(f"{names_text(step.signers, 'or')} must submit the report by {time_text(end)}.",),
                 command=f"quorumseal report {ceremony.release} --reason TEXT",
             )
             if self._record.as_of < end:
@@ -243,4 +245,4 @@ class ReleaseEvents:
             yield replace(due, kind="report-late", at=due_at, to=due.to | {AUDIT}, subject=subject)
 
     def _who(self, task: PendingAction) -> list[str]:
-        return [name for step in self._record.next if step.do is task for name in step.who]
+        return [name for step in self._record.next_steps if step.action is task for name in step.signers]

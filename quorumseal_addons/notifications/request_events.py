@@ -57,9 +57,9 @@ class RequestEvents:
         The result can include notifications that were already sent or are not yet due.
         """
         request = self._request
-        if request.commits_at is not None:
+        if request.veto_deadline is not None:
             if request.action is Action.BREAK_GLASS:
-                yield from self._draw_veto_window(request.commits_at)
+                yield from self._draw_veto_window(request.veto_deadline)
         elif request.is_open:
             invited = sorted(approvers_to_notify(self._ceremony, self._state))
             yield from filter(self._is_worth_sending, map(self._invite, invited))
@@ -67,7 +67,7 @@ class RequestEvents:
                 yield self._break_glass_alert(
                     everybody(self._state) - {*invited}, "break-glass", "was requested"
                 )
-            elif request.awaits:
+            elif request.pending_approvers:
                 yield self._unanswered_notice()
         elif self._ceremony.ended_at is not None and not (self._ceremony.is_committed or self._continues()):
             yield self._ended_notice(self._ceremony.ended_at)
@@ -77,15 +77,16 @@ class RequestEvents:
         request, record = self._request, self._record
         later = record.requests[record.requests.index(request) + 1 :]
         return request.is_interrupted and (
-            any(step.request == request.digest for step in record.next)
+            any(step.request == request.digest for step in record.next_steps)
             or any((other.requester, other.action) == (request.requester, request.action) for other in later)
         )
 
     def _is_worth_sending(self, invitation: Notification) -> bool:
         """Return False for the first invitation to renew a release approval, which a summary replaces."""
         is_first = invitation.round.startswith(str(self._asked_at))
-        steps = (step for step in self._record.next if step.request == self._request.digest)
-        can_renew = any(step.do is PendingAction.RENEW and invitation.to <= set(step.who) for step in steps)
+        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
+        renewers = (set(step.signers) for step in steps if step.action is PendingAction.RENEW)
+        can_renew = any(invitation.to <= signers for signers in renewers)
         return not (is_first and can_renew and self._request.action is Action.RELEASE)
 
     def _invite(self, name: str) -> Notification:
@@ -93,7 +94,9 @@ class RequestEvents:
         declared = self._ceremony.declared
         manual_reminders = (logged.at for logged in declared if isinstance(logged.declaration, Reminder))
         times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *manual_reminders)
-        roles = [role.role for role in request.seats if name in role.awaits and role.role != EVERYONE]
+        roles = [
+            role.role for role in request.roles if name in role.pending_approvers and role.role != EVERYONE
+        ]
         role = f" for the {names_text(roles, 'or')} role" if roles else ""
         due = time_text(request.deadline)
         intro = f"{self._requester()} asks you to approve or reject this request{role} by {due}."
@@ -115,8 +118,8 @@ class RequestEvents:
         )
 
     def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
-        steps = (step for step in self._record.next if step.request == self._request.digest)
-        able = frozenset(name for step in steps if step.do is PendingAction.VETO for name in step.who)
+        steps = (step for step in self._record.next_steps if step.request == self._request.digest)
+        able = frozenset(name for step in steps if step.action is PendingAction.VETO for name in step.signers)
         until = time_text(end).rpartition(", ")[2]
         outcome = "If no one vetoes it, its bundle will be ready after that time, once a witness cosigns."
         advice = "If you agree, do nothing. Otherwise, review the request and reject it."
@@ -175,7 +178,7 @@ class RequestEvents:
 
     def _requester(self) -> str:
         request = self._request
-        return request.requester + (f" (through {request.by_machine})" if request.by_machine else "")
+        return request.requester + (f" (through {request.machine_signer})" if request.machine_signer else "")
 
     def _command(self, verb: str) -> str:
         is_ambiguous = sum(request.is_open for request in self._record.requests) > 1
@@ -237,8 +240,9 @@ def count_warnings(request: RequestRecord) -> str:
 def describe_approvals(request: RequestRecord) -> Iterator[str]:
     """Yield sentences that say who has approved, followed by a list of the kinds of warnings, if any."""
     by_count = defaultdict(list)
-    for approval in (approval for role in request.seats for approval in role.signed):
-        by_count[len(approval.despite)].append(approval.who + (" (by phone)" if approval.by_passkey else ""))
+    for approval in request.approvals:
+        name = approval.signer + (" (by phone)" if approval.by_passkey else "")
+        by_count[len(approval.accepted_warnings)].append(name)
     for count, names in sorted(by_count.items()):
         accepted = f" and accepted {count_text(count, 'warning')}" if count else ""
         yield f"{names_text(names)} approved{accepted}."

@@ -67,8 +67,12 @@ def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
     command = [str(Path(sys.executable).with_name("quorumseal")), "compare", "--json", *packages]
     findings = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["findings"]
     return (
-        [f"{finding['says']}: {finding['quotes'][:3]}" for finding in findings if finding["mark"] == "alarm"],
-        [finding["code"] for finding in findings if finding["mark"] == "warning"],
+        [
+            f"{finding['message']}: {finding['details'][:3]}"
+            for finding in findings
+            if finding["severity"] == "alarm"
+        ],
+        [finding["code"] for finding in findings if finding["severity"] == "warning"],
     )
 
 
@@ -88,7 +92,7 @@ def _release_histories(team: ProcessOrg, downloads: Path, only: str | None) -> b
             results.append(not warnings)
             print(f"{kind:6}{release:24}{'' if warnings else 'no warning'}", flush=True)
             for warning in warnings:
-                print(f"      {warning['mark']} {warning['code']}: {warning['quotes']}")
+                print(f"      {warning['severity']} {warning['code']}: {warning['details']}")
     print(f"{sum(results)} of {len(results)} releases have no warning")
     return bool(results) and sum(results) >= _MIN_CLEAN_SHARE * len(results)
 
@@ -146,11 +150,11 @@ def _review(team: ProcessOrg, name: str, release: str) -> set[str]:
     """Return the severity and code of each warning, except for those that repeat other people's decisions."""
     warnings = _warnings_in(team.run(name, f"review {release} --json").json["findings"])
     own = (warning for warning in warnings if warning["code"] not in ("colleague-warned", "rejected-before"))
-    return {f"{warning['mark']} {warning['code']}" for warning in own}
+    return {f"{warning['severity']} {warning['code']}" for warning in own}
 
 
 def _warnings_in(findings: Sequence[Any]) -> list[Any]:
-    return [finding for finding in findings if finding["mark"] in ("alarm", "warning")]
+    return [finding for finding in findings if finding["severity"] in ("alarm", "warning")]
 
 
 if __name__ == "__main__":

@@ -84,7 +84,7 @@ def find_flags(old: Path, new: Path) -> list[str]:
     """Return the codes of the critical findings and warnings that ``compare`` reports."""
     command: list[str | Path] = [Path(sys.executable).with_name("quorumseal"), "compare", "--json", old, new]
     findings = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["findings"]
-    return [finding["code"] for finding in findings if finding["mark"] in ("alarm", "warning")]
+    return [finding["code"] for finding in findings if finding["severity"] in ("alarm", "warning")]
 
 
 def write_release(release: Release, directory: Path) -> str:

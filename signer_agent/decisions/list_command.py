@@ -123,7 +123,9 @@ def _draw(
         screen.line("There are more releases. To see them, increase --limit.")
     release = ReleaseId(records[0].product, records[0].version)
     still_open = [request for request in records[0].requests if request.is_open]
-    awaiting = next((request.digest for request in still_open if context.name in request.awaits), None)
+    awaiting = next(
+        (request.digest for request in still_open if context.name in request.pending_approvers), None
+    )
     if to_resume:
         screen.command(
             "To resume your requests under the new policy:", context.command("request --reapprove")

@@ -88,7 +88,8 @@ def run(options: Options) -> int:
         if options.evidence_to is not None:
             saved = count_text(len(evidence), "evidence file")
             screen.say(Severity.FACT, f"Saved {saved} in {shell_quote(options.evidence_to)}.")
-        if ceremony.ending is not None or context.name not in record.request(ceremony.request.digest).awaits:
+        pending = record.request(ceremony.request.digest).pending_approvers
+        if ceremony.ending is not None or context.name not in pending:
             draw_next_steps(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()

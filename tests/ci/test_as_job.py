@@ -26,7 +26,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]
         assert [result.exit for result in asked] == [0, 0], asked
         assert [
-            (request["requester"], request["by_machine"]) for request in team.record("1.0")["requests"]
+            (request["requester"], request["machine_signer"]) for request in team.record("1.0")["requests"]
         ] == [("alice", "pipelines")]
         (runner / "widget-1.0.tar.gz").write_text("built again")
         assert "quorumseal cancel widget@1.0" in run_job(team, "github", line, issuer.mint).text

@@ -234,8 +234,8 @@ def test_provenance_must_name_the_repository_and_commit_of_the_token(
     acme.ask({"a.xml": None, "build.json": ATTESTATION, TOKEN_FILE: token}, artifacts=(artifact,))
 
     findings = acme.people.run("alice", "review widget@1.0 --json").json["findings"]
-    assert [finding["mark"] for finding in findings if finding["code"] == "job"] == ["proved"]
-    assert [finding["mark"] for finding in findings if "provenance" in finding["code"]] == [mark]
+    assert [finding["severity"] for finding in findings if finding["code"] == "job"] == ["proved"]
+    assert [finding["severity"] for finding in findings if "provenance" in finding["code"]] == [mark]
 
 
 def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:

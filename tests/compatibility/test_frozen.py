@@ -32,7 +32,7 @@ def fields_of(value: Any, path: str = "") -> set[str]:
     if isinstance(value, dict | list):
         items = value.items() if isinstance(value, dict) else enumerate(value)
         return {path} | {field for name, inner in items for field in fields_of(inner, f"{path}.{name}")}
-    return {path if path.endswith((".as_of", ".says")) else f"{path} = {value!r}"}
+    return {path if path.endswith((".as_of", ".message")) else f"{path} = {value!r}"}
 
 
 def test_this_version_is_frozen() -> None:

@@ -54,13 +54,17 @@ def compare(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Compare:
             arguments.append(image if isinstance(image, str) else str(tmp_path / name))
         main(["compare", "--json", *arguments])
         result = json.loads(capsys.readouterr().out)
-        return list(result["findings"]) if "findings" in result else [{"mark": "alarm", "says": str(result)}]
+        return (
+            list(result["findings"])
+            if "findings" in result
+            else [{"severity": "alarm", "message": str(result)}]
+        )
 
     return run
 
 
 def _critical(findings: list[dict[str, Any]]) -> str:
-    return "\n".join(finding["says"] for finding in findings if finding["mark"] == "alarm")
+    return "\n".join(finding["message"] for finding in findings if finding["severity"] == "alarm")
 
 
 def _push(draft: ImageDraft, registry: FakeRegistry, tag: str) -> str:
@@ -117,7 +121,7 @@ def test_the_statements_of_an_image_in_a_registry_are_checked(compare: Compare, 
     ATTACKS[f"an attestation whose statement is {statement}"][0](draft := ImageDraft())
     with small_registry() as registry:
         findings = compare(_push(ImageDraft(), registry, "1.0"), _push(draft, registry, "1.1"))
-    assert [finding["quotes"] for finding in findings if finding["mark"] == "alarm"] == [
+    assert [finding["details"] for finding in findings if finding["severity"] == "alarm"] == [
         ["its index lists an image as if it were an attestation"]
     ]
 
@@ -214,7 +218,7 @@ def test_an_honest_image_causes_no_warning(compare: Compare, kind: str) -> None:
     with small_registry() as registry:
         findings = compare(_push(old, registry, "1.0"), _push(new, registry, "1.1"))
     findings += compare(old.save(), new.save())
-    assert [finding for finding in findings if finding["mark"] in ("alarm", "warning")] == []
+    assert [finding for finding in findings if finding["severity"] in ("alarm", "warning")] == []
 
 
 @pytest.mark.slow
@@ -241,7 +245,7 @@ def test_a_copy_by_skopeo_has_the_same_files(compare: Compare, tmp_path: Path, d
     subprocess.run(command, cwd=tmp_path, check=True)
     findings = compare(saved, (tmp_path / "copy.tar").read_bytes())
     assert _critical(findings) == ""
-    assert any("0 changed, 0 added, 0 removed" in finding["says"] for finding in findings)
+    assert any("0 changed, 0 added, 0 removed" in finding["message"] for finding in findings)
 
 
 def _with_settings(**settings: Any) -> ImageDraft:
@@ -285,7 +289,9 @@ def _with_settings(**settings: Any) -> ImageDraft:
 )
 def test_every_setting_is_shown(compare: Compare, draft: ImageDraft, mark: str, quote: str) -> None:
     findings = compare(HONEST, draft.save())
-    assert quote in [text for finding in findings if finding["mark"] == mark for text in finding["quotes"]]
+    assert quote in [
+        text for finding in findings if finding["severity"] == mark for text in finding["details"]
+    ]
 
 
 def test_a_setting_is_not_mistaken_for_a_variable_of_the_same_name(compare: Compare) -> None:
@@ -317,7 +323,7 @@ def test_a_directory_without_an_entry_is_shown_with_both_modes_that_runtimes_giv
     lower = tar(directory("srv"), entry("srv/secret", kind=DIRTYPE, mode=0o700), entry("srv/secret/key"))
     old, new = (ImageDraft([*map(LayerDraft, (BASE, lower, *upper))]) for upper in ([], upper_layers))
     findings = compare(old.save(), new.save())
-    assert [text for item in findings if item["code"] == "permissions" for text in item["quotes"]] == modes
+    assert [text for item in findings if item["code"] == "permissions" for text in item["details"]] == modes
 
 
 @pytest.mark.parametrize(("label_size", "value_size"), [(2 << 20, 0), (1, 5000)], ids=["label", "value"])

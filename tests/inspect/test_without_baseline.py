@@ -230,6 +230,6 @@ def test_only_a_product_that_cannot_have_been_released_has_a_first_release(
     people.build(wheel := zipped(WHEEL), WHEEL_NAME)
     org.submit_request(version="1.1", artifacts=(subject(WHEEL_NAME, wheel),))
     findings = people.run("bob", "review widget@1.1 --json").json["findings"]
-    marks = {finding["code"]: finding["mark"] for finding in findings}
+    marks = {finding["code"]: finding["severity"] for finding in findings}
     assert marks["new-module"] == ("fact" if is_first else "warning")
-    assert any("first release" in finding["says"] for finding in findings) == is_first
+    assert any("first release" in finding["message"] for finding in findings) == is_first

@@ -21,15 +21,17 @@ def test_a_record_has_deliveries_only_after_the_approval() -> None:
         ("site", None, "deployer", "pending"),
     ]
     assert [found.target for found in org.record().deliveries_in(DeliveryState.PENDING)] == ["site"]
-    assert org.record().next == ()
+    assert org.record().next_steps == ()
 
 
 def test_the_people_in_the_quorum_are_asked_to_publish_until_one_of_them_does() -> None:
     org = OrgWithFindings(**with_targets(manual=True))
     request = org.release()
-    assert org.record().next == (NextStep(who=("alice", "bob", "carol", "dan"), do=PendingAction.PUBLISH),)
+    assert org.record().next_steps == (
+        NextStep(signers=("alice", "bob", "carol", "dan"), action=PendingAction.PUBLISH),
+    )
     publish(org, request)
-    assert org.record().next == ()
+    assert org.record().next_steps == ()
 
 
 def test_the_timeline_has_go_aheads_and_results_but_not_the_start_of_each_attempt() -> None:
@@ -39,7 +41,7 @@ def test_the_timeline_has_go_aheads_and_results_but_not_the_start_of_each_attemp
     report(org, request, "started failed started refused")
     publish(org, request)
     report(org, request, "started delivered not-withdrawn withdrawn")
-    assert [f"{event.who} {event.what}" for event in org.record().timeline[before:]] == [
+    assert [f"{event.signer} {event.description}" for event in org.record().timeline[before:]] == [
         "pub reported a failed delivery to index",
         "pub refused a delivery to index",
         "bob asked the publisher to deliver the release",

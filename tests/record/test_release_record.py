@@ -25,7 +25,7 @@ PEOPLE = "alice bob carol dan rita"
 
 
 def steps(record: ReleaseRecord) -> str:
-    return "; ".join(f"{step.do} {' '.join(step.who)}" for step in record.next)
+    return "; ".join(f"{step.action} {' '.join(step.signers)}" for step in record.next_steps)
 
 
 def steal_from_dan(org: OrgWithFindings) -> None:
@@ -164,16 +164,16 @@ def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
     org.approve(request, "alice", notes=org.decision_notes(SCRIPT, why="Our helper"))
     record = org.record()
     main = record.request(request.digest)
-    assert (main.requester, main.by_machine, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
-    [alice], awaited = main.seats[0].signed, main.seats[1].awaits
-    assert (alice.who, alice.despite, alice.wrote, awaited) == (
+    assert (main.requester, main.machine_signer, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
+    [alice], awaited = main.roles[0].approvals, main.roles[1].pending_approvers
+    assert (alice.signer, alice.accepted_warnings, alice.comment, awaited) == (
         "alice",
         ("script",),
         "Our helper",
         ("carol", "dan"),
     )
     assert [digest.name for digest in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
-    assert (record.verdict.alarms, record.verdict.until) == (1, START + 3 * DAY)
+    assert (record.verdict.critical_count, record.verdict.until) == (1, START + 3 * DAY)
     assert record.awaits("dan")
     assert evidence.attachment not in digests_to_read([org.ceremony_state_of(request)])
 
@@ -191,7 +191,9 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
     org.reject(ratification, "rita")
     org.release(action="revoke")
     record = org.record()
-    assert [" ".join(filter(None, (event.who, event.what, event.wrote))) for event in record.timeline] == [
+    assert [
+        " ".join(filter(None, (event.signer, event.description, event.comment))) for event in record.timeline
+    ] == [
         "rita requested the break-glass release",
         "alice approved the break-glass release",
         "carol approved the break-glass release",
@@ -229,7 +231,7 @@ def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() ->
     org.submit(rejection("carol", first := org.submit_request(), org.now, ""))
     org.reject(org.approve(first, "alice", notes=org.decision_notes(SCRIPT)), "rita")
     again = org.submit_request()
-    assert org.record().verdict.alarms == 1
+    assert org.record().verdict.critical_count == 1
     org.reject(again, "rita")
     org.submit_request(artifacts=(subject(content=b"mended"),))
     assert org.record().findings == ()
@@ -241,7 +243,7 @@ def test_a_calmer_second_approval_takes_no_warning_back() -> None:
     org.force(
         "statement", approval("alice", request, org.now, ROLES, notes=org.decision_notes()).to_json(), request
     )
-    assert org.record().requests[0].seats[0].signed[0].despite == ("script",)
+    assert org.record().requests[0].roles[0].approvals[0].accepted_warnings == ("script",)
 
 
 def test_one_member_cannot_add_findings_without_end() -> None:
@@ -269,7 +271,7 @@ def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
         org.attachments[digest] = org.attachments[org.decision_notes()["findings"]]
     record = org.record()
     assert [shared.finding for shared in record.findings] == [MISSING_FINDINGS]
-    assert record.requests[0].seats[0].signed[0].despite == ("findings-missing",)
+    assert record.requests[0].roles[0].approvals[0].accepted_warnings == ("findings-missing",)
 
 
 def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
@@ -308,9 +310,11 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
         signed = approval(name, request, org.now, ROLES, notes={"future_field": 1})
         org.force("statement", signed.to_json(), request)
     record = org.record()
-    assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
+    assert {event.comment for event in record.timeline} == {UNREADABLE_TEXT}
     assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
-    assert [(step.do, step.who) for step in record.next] == [(PendingAction.VETO, ("bob", "dan"))]
+    assert [(step.action, step.signers) for step in record.next_steps] == [
+        (PendingAction.VETO, ("bob", "dan"))
+    ]
 
 
 def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
@@ -319,16 +323,19 @@ def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> No
     original = org.ceremony_state_of(request).ceremony.decisions[0].decision.digest
     org.submit_request("ci", on_behalf_of="bob")
     org.change()
-    assert [(step.do, step.who) for step in org.record().next] == [
+    assert [(step.action, step.signers) for step in org.record().next_steps] == [
         (PendingAction.RESUME, ("rita",)),
         (PendingAction.RERUN_JOB, ("bob",)),
     ]
     resumed = org.resume(request)
-    assert (org.record().next[-1].do, org.record().next[-1].who) == (PendingAction.RENEW, ("alice",))
+    assert (org.record().next_steps[-1].action, org.record().next_steps[-1].signers) == (
+        PendingAction.RENEW,
+        ("alice",),
+    )
     org.approve(resumed, "alice", "engineering", notes={"renews": original})
     record = org.record()
-    assert record.request(resumed.digest).seats[0].signed[0].is_renewed
-    assert record.timeline[-1].what == "renewed their approval without a new review"
+    assert record.request(resumed.digest).roles[0].approvals[0].is_renewed
+    assert record.timeline[-1].description == "renewed their approval without a new review"
 
 
 @pytest.mark.parametrize(

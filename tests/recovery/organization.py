@@ -178,8 +178,8 @@ class Organization:
     def open_approvers(self, member: Member, version: str) -> set[str]:
         """Return the names of everyone who has approved an open request for a version."""
         requests = self.attempt(member, f"show widget@{version} --json").json["record"]["requests"]
-        seats = [seat for request in requests if request["is_open"] for seat in request["seats"]]
-        return {approval["who"] for seat in seats for approval in seat["signed"]}
+        seats = [seat for request in requests if request["is_open"] for seat in request["roles"]]
+        return {approval["signer"] for seat in seats for approval in seat["approvals"]}
 
     # Policies.
 

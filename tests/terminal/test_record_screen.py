@@ -137,7 +137,9 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
 
         To download the bundle:  quorumseal fetch widget@1.0
         """)
-    assert org.record().main in drawn(lambda screen: draw_record(screen, org.record(), CAROL, explain=True))
+    assert org.record().main_request in drawn(
+        lambda screen: draw_record(screen, org.record(), CAROL, explain=True)
+    )
 
 
 @pytest.mark.parametrize(

@@ -113,7 +113,7 @@ def _describe(incident: KeyIncident, keys: Set[str], at: datetime, audit: AuditC
     states = {
         name: audit.record(request.product, request.version).verdict for name, request in dependent.items()
     }
-    invalid = tuple(name for name, verdict in states.items() if verdict.condition is Validity.REVOKED_KEY)
+    invalid = tuple(name for name, verdict in states.items() if verdict.validity is Validity.REVOKED_KEY)
     reapproved = tuple(name for name, verdict in states.items() if verdict.state is ReleaseState.APPROVED)
     lists = {
         f"{count_text(len(dependent), 'release')} depended on the key": tuple(dependent),

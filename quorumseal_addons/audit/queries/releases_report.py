@@ -74,7 +74,7 @@ def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
 
 def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
     """Build the row for a release, with its status, requester, and approvers."""
-    name, main = release_name(release.first_request), record.request(record.main)
+    name, main = release_name(release.first_request), record.request(record.main_request)
     severity, status = verdict_phrase(record, Viewer())
     by_role = _approvers_by_role(main, audit)
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in by_role if names)
@@ -92,7 +92,7 @@ def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditC
             "requester": main.requester,
             "approvals": approvals,
             "key_kinds": key_kinds,
-            "warnings": record.verdict.alarms + record.verdict.warnings,
+            "warnings": record.verdict.critical_count + record.verdict.warning_count,
             "waivers": main.waivers,
             "files": tuple(f"{digest.digest} {digest.name}" for digest in record.files),
             "why": main.reason,
@@ -107,8 +107,8 @@ def _approvers_by_role(request: RequestRecord, audit: AuditContext) -> list[tupl
     A release record lists only the approvals that are still valid. An auditor also needs to see approvals
     from keys that were revoked later.
     """
-    if request.ending is not EndReason.COMMITTED or not request.missing:
-        return [(role.role, [approval.who for approval in role.signed]) for role in request.seats]
+    if request.end_reason is not EndReason.COMMITTED or not request.missing:
+        return [(role.role, [approval.signer for approval in role.approvals]) for role in request.roles]
     ceremony_state = audit.store.ceremony(request.digest)
     ceremony = ceremony_state.ceremony
     void_keys = validity_of(ceremony_state, audit.state, audit.store, at=audit.at).void_keys
@@ -129,7 +129,7 @@ def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
             if not audit.period.has(logged.entry.at):
                 continue
             statement, is_approval = signed.decision, isinstance(signed.decision, Approval)
-            verb, accepted = "approved" if is_approval else "rejected", attached.despite(statement)
+            verb, accepted = "approved" if is_approval else "rejected", attached.accepted_warnings(statement)
             # A signer can claim any role in a decision, so report only the roles that the policy grants.
             roles = tuple(
                 sorted(statement.roles & ceremony.ceremony.policy.roles_held(statement.signer, signed.key))

@@ -107,10 +107,10 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
         "decisions": [*decisions],
         "attachments": {digest: encode_base64(attachment.data) for digest, attachment in attachments.items()},
         "state": status,
-        "until": format_timestamp(record.commits_at or record.deadline),
+        "until": format_timestamp(record.veto_deadline or record.deadline),
         "ratifies": record.ratifies,
         "missing": record.missing,
-        "awaits": [*record.awaits],
+        "pending_approvers": [*record.pending_approvers],
     }
 
 

@@ -50,7 +50,7 @@ def note_exceptions(
     notes: dict[str, list[AuditNote]] = {heading: [] for heading in _HEADINGS}
     for record in records:
         for request in record.requests:
-            if request.ending is EndReason.COMMITTED and request.ended_at and has(request.ended_at):
+            if request.end_reason is EndReason.COMMITTED and request.ended_at and has(request.ended_at):
                 for heading, severity, says, wrote in _exceptions(record, request):
                     row = row_of(record)
                     note = AuditNote(at=request.ended_at, mark=severity, says=says, wrote=wrote, release=row)
@@ -64,7 +64,7 @@ def _exceptions(
     approvers, reason = names_text(signers_of(request)), (request.reason,) if request.reason else ()
     earlier = record.requests[: record.requests.index(request)]
     if request.action is Action.BREAK_GLASS:
-        report_steps = (step for step in record.next if step.do is PendingAction.REPORT)
+        report_steps = (step for step in record.next_steps if step.action is PendingAction.REPORT)
         is_due = any(step.request == request.digest for step in report_steps)
         ratified = "not ratified" if record.verdict.break_glass else "later ratified"
         says = f"Approved by {approvers}; {ratified}; incident report {'missing' if is_due else 'submitted'}"
@@ -75,11 +75,11 @@ def _exceptions(
     if request.action is Action.REVOKE:
         for delivery in record.deliveries_in(DeliveryState.WITHDRAWING, DeliveryState.NOT_WITHDRAWN):
             yield "Holds and revocations", Severity.CRITICAL, delivery_line(delivery), ()
-    if warned := [approval for role in request.seats for approval in role.signed if approval.despite]:
+    if warned := [approval for approval in request.approvals if approval.accepted_warnings]:
         found = [shared.finding for shared in request.findings if shared.finding.is_warning]
         by_count: dict[int, list[str]] = {}
-        for approval in sorted(warned, key=lambda approval: approval.who):
-            by_count.setdefault(len(approval.despite), []).append(approval.who)
+        for approval in sorted(warned, key=lambda approval: approval.signer):
+            by_count.setdefault(len(approval.accepted_warnings), []).append(approval.signer)
         (who, warnings), *others = (
             (names_text(names), count_text(count, "warning")) for count, names in by_count.items()
         )
@@ -88,7 +88,9 @@ def _exceptions(
         yield "Approved with warnings", found[0].mark, says, tuple(finding.says for finding in found)
     for says in exceptions_of(request):
         yield "Waivers and lifts", Severity.WARNING, says, reason
-    rejected = (other for other in earlier if other.ending is EndReason.REJECTED and other.action.releases)
+    rejected = (
+        other for other in earlier if other.end_reason is EndReason.REJECTED and other.action.releases
+    )
     if request.action.releases and (names := sorted({name for other in rejected for name in other.ended_by})):
         says = f"{names_text(names)} rejected an earlier request for this version"
         yield "Approved after a rejection", Severity.WARNING, says, reason

@@ -44,7 +44,7 @@ class ReleaseView:
     """A release record, arranged for the release template."""
 
     def __init__(self, record: ReleaseRecord) -> None:
-        self.record, self.main, self.badge = record, record.request(record.main), badge_of(record)
+        self.record, self.main, self.badge = record, record.request(record.main_request), badge_of(record)
         self.name = f"{record.product}@{record.version}"
         shown_requests = (request for request in record.requests if request.is_open or request is self.main)
         self.requests = sorted(shown_requests, key=lambda request: not request.is_open)
@@ -62,8 +62,7 @@ class ReleaseView:
     @property
     def warned(self) -> list[str]:
         """The names of the people who accepted a warning when they approved the main request."""
-        approvals = (approval for role in self.main.seats for approval in role.signed)
-        return sorted(approval.who for approval in approvals if approval.despite)
+        return sorted(approval.signer for approval in self.main.approvals if approval.accepted_warnings)
 
     def reporters_of(self, shared: SharedFinding) -> tuple[str, ...]:
         """Return who reported a finding, omitting passkey approvers, who only saw the findings of others."""
@@ -91,22 +90,22 @@ class ReleaseView:
 
     def advice(self) -> Iterator[SuggestedCommand]:
         """Yield the commands that people should run next, most urgent first."""
-        for step in reversed(self.record.next):
-            if step.do is PendingAction.WITNESS:
+        for step in reversed(self.record.next_steps):
+            if step.action is PendingAction.WITNESS:
                 label, command = "to cosign the log as a witness:", f"quorumseal wait {self.name}"
-                yield SuggestedCommand(who=step.who, label=label, command=command, decides=None)
+                yield SuggestedCommand(who=step.signers, label=label, command=command, decides=None)
                 continue
-            viewer = Viewer(name=step.who[0]) if step.who else None
-            commands = next_commands(self._with_only(step.do, step.request), viewer) if viewer else []
+            viewer = Viewer(name=step.signers[0]) if step.signers else None
+            commands = next_commands(self._with_only(step.action, step.request), viewer) if viewer else []
             for label, command in commands[-1:]:
-                decides = step.request if step.do in (PendingAction.DECIDE, PendingAction.VETO) else None
+                decides = step.request if step.action in (PendingAction.DECIDE, PendingAction.VETO) else None
                 yield SuggestedCommand(
-                    who=step.who, label=label[0].lower() + label[1:], command=command, decides=decides
+                    who=step.signers, label=label[0].lower() + label[1:], command=command, decides=decides
                 )
 
     def _with_only(self, task: PendingAction, request: str | None) -> ReleaseRecord:
-        steps = tuple(step for step in self.record.next if (step.do, step.request) == (task, request))
-        return replace(self.record, next=steps)
+        steps = (step for step in self.record.next_steps if (step.action, step.request) == (task, request))
+        return replace(self.record, next_steps=tuple(steps))
 
     def is_new_day(self, number: int) -> bool:
         """Return whether the event at this index needs a date heading.
@@ -119,4 +118,4 @@ class ReleaseView:
     @staticmethod
     def symbol_of(event: TimelineEvent) -> str:
         """Return the name of the icon for a timeline event that has no signer."""
-        return "out" if event.what == WITNESSED else "clock"
+        return "out" if event.description == WITNESSED else "clock"

@@ -101,13 +101,13 @@ def is_routine(finding: Finding) -> bool:
 
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
     """Return the sorted names of the signers whose approvals count toward a request."""
-    return tuple(sorted(approval.who for role in request.seats for approval in role.signed))
+    return tuple(sorted(approval.signer for approval in request.approvals))
 
 
 def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> ReleaseRow:
     """Summarize a release, with the findings and approvals of ``about``, or else of its main request."""
-    request, verdict = about or record.request(record.main), record.verdict
-    committed = (request for request in record.requests if request.ending is EndReason.COMMITTED)
+    request, verdict = about or record.request(record.main_request), record.verdict
+    committed = (request for request in record.requests if request.end_reason is EndReason.COMMITTED)
     released = (request for request in committed if request.action.releases)
     first = next(released, None)
     found = [shared.finding for shared in request.findings]
@@ -124,16 +124,16 @@ def row_of(record: ReleaseRecord, about: RequestRecord | None = None) -> Release
         ),
         more_warnings=max(warnings - 1, 0),
         signed=signers_of(request),
-        needed=sum(role.needs for role in request.seats),
-        rejected_by=request.ended_by if request.ending is EndReason.REJECTED else (),
-        at=first.ended_at if first and first.ended_at else record.requests[0].asked_at,
-        took=first.ended_at - first.asked_at if first and first.ended_at else None,
+        needed=sum(role.threshold for role in request.roles),
+        rejected_by=request.ended_by if request.end_reason is EndReason.REJECTED else (),
+        at=first.ended_at if first and first.ended_at else record.requests[0].requested_at,
+        took=first.ended_at - first.requested_at if first and first.ended_at else None,
         by_break_glass=first is not None and first.action is Action.BREAK_GLASS,
         is_provisional=verdict.break_glass,
         is_stopped=record.is_stopped,
         has_ended=verdict.state is not ReleaseState.WAITING,
         is_warned=warnings > 0,
-        has_exception=bool(request.waivers or request.lifts),
+        has_exception=bool(request.waivers or request.lifted_entries),
     )
 
 
@@ -141,19 +141,18 @@ def waiting_rows(record: ReleaseRecord) -> list[WaitingRow]:
     """Return a row for each open request or, if there is none, for the most urgent pending action."""
     rows = []
     for request in (request for request in record.requests if request.is_open):
-        ends = [request.commits_at or request.deadline]
+        ends = [request.veto_deadline or request.deadline]
         if request.ratifies and record.verdict.until and record.verdict.state is not ReleaseState.WAITING:
             ends.append(record.verdict.until)
-        task = "to veto, if they object" if request.commits_at else ""
-        rows.append(
-            WaitingRow(release=row_of(record, request), awaits=request.awaits, task=task, until=min(ends))
-        )
-    if rows or not record.next:
+        task = "to veto, if they object" if request.veto_deadline else ""
+        row = row_of(record, request)
+        rows.append(WaitingRow(release=row, awaits=request.pending_approvers, task=task, until=min(ends)))
+    if rows or not record.next_steps:
         return rows
-    step = max(record.next, key=lambda step: list(PendingAction).index(step.do))
-    until = None if step.do is PendingAction.REPORT else record.verdict.until
-    task = _PENDING_ACTION_TEXTS.get(step.do, "to cosign the log")
-    return [WaitingRow(release=row_of(record), awaits=step.who, task=task, until=until)]
+    step = max(record.next_steps, key=lambda step: list(PendingAction).index(step.action))
+    until = None if step.action is PendingAction.REPORT else record.verdict.until
+    task = _PENDING_ACTION_TEXTS.get(step.action, "to cosign the log")
+    return [WaitingRow(release=row_of(record), awaits=step.signers, task=task, until=until)]
 
 
 MAX_BARS: Final = 48

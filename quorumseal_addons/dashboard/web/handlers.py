@@ -97,9 +97,9 @@ class PageHandlers:
         record, state = self._record(), self._snapshot.state
         passkeys = {
             step.request: {
-                name: link for name in step.who if (link := find_passkey_link(name, ceremony, state))
+                name: link for name in step.signers if (link := find_passkey_link(name, ceremony, state))
             }
-            for step in record.next
+            for step in record.next_steps
             if self._settings.behind_sign_in and (ceremony := state.open_ceremonies.get(step.request or ""))
         }
         return self._page("release", page=ReleaseView(record), passkeys=passkeys)
@@ -108,7 +108,7 @@ class PageHandlers:
         """Return a release's published bundle as a download."""
         record = self._record()
         require(bool(record.witnesses), NOT_FOUND)
-        published = self._host.published(record.main)
+        published = self._host.published(record.main_request)
         return _download(published.bundle_name, published.bundle)
 
     def people(self) -> Response:

@@ -124,7 +124,7 @@ class LogSnapshot:
         product = next((word for word in words if word in self._products()), None)
         newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
         for record in self.records((product, version) for _, product, version in newest):
-            people = (event.who or "" for event in record.timeline)
+            people = (event.signer or "" for event in record.timeline)
             files = (f"{file.name} {file.digest}" for request in record.requests for file in request.files)
             searchable = " ".join((record.product, record.version, *people, *files)).lower()
             if all(word.lower() in searchable for word in words):

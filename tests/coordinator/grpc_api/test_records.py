@@ -14,7 +14,9 @@ def shape_of_value(kind: Any) -> object:
     if not (isinstance(kind, type) and issubclass(kind, Frozen)):
         return None
     hints = get_type_hints(kind)
-    return {name: shape_of_value(hints[name]) for name in visible_field_names(kind)}
+    return {
+        kind.OUTPUT_NAMES.get(name, name): shape_of_value(hints[name]) for name in visible_field_names(kind)
+    }
 
 
 def shape_of_message(kind: Descriptor | None) -> object:
@@ -30,7 +32,10 @@ def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> Non
     assert error_of(call_raw_rpc, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
     served.approve(served.submit_request(), "alice")
     record = wire.GetRecordResponse.FromString(call_raw_rpc(served, "GetRecord", asked)).record
-    seats = [([one.who for one in role.signed], [*role.awaits]) for role in record.requests[0].seats]
+    seats = [
+        ([one.signer for one in role.approvals], [*role.pending_approvers])
+        for role in record.requests[0].roles
+    ]
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 

@@ -149,12 +149,12 @@ class PhoneHarness(GrpcOrg):
 
     def despite(self, asked: Request) -> set[str]:
         """Return the codes of the warnings that pia accepted, according to the record."""
-        seats = self.record(asked).request(asked.digest).seats
+        seats = self.record(asked).request(asked.digest).roles
         return next(
-            set(counted_approval.despite)
+            set(counted_approval.accepted_warnings)
             for role in seats
-            for counted_approval in role.signed
-            if counted_approval.who == "pia"
+            for counted_approval in role.approvals
+            if counted_approval.signer == "pia"
         )
 
 

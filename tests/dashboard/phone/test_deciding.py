@@ -98,7 +98,7 @@ def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness,
     phone.write("No incident is open.")
     phone.tap("Veto", "You sent your rejection")
     record = acme.record(asked).request(asked.digest)
-    assert (record.ending, record.ended_by) == (EndReason.REJECTED, ("pia",))
+    assert (record.end_reason, record.ended_by) == (EndReason.REJECTED, ("pia",))
     assert phone.open(asked).startswith("You sent your rejection")
 
 
@@ -111,7 +111,7 @@ def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> 
         assert "ratifies a break-glass" in phone.words
         phone.tap("Approve", "You approved")
         acme.witness()
-        assert acme.record(asked).verdict.condition is Validity.GOOD
+        assert acme.record(asked).verdict.validity is Validity.GOOD
 
 
 def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(

@@ -34,7 +34,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
 
         started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json
         before = phone.signatures
-        phone.open(f"{PAGE}/#{started['record']['main'][7:]}/pia")  # one: the link
+        phone.open(f"{PAGE}/#{started['record']['main_request'][7:]}/pia")  # one: the link
         phone.tap("Approve", "waiting for a witness")  # two: the button
         assert phone.signatures == before + 1  # three: the finger
         team.publish("widget@1.0")

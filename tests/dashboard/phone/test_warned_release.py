@@ -92,8 +92,11 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         assert_says(team.run("bob", "show widget@1.0", exit_code=None).text, *FOUND, *BOTH)
         record = team.record("1.0")
         assert_says(json.dumps(record["findings"]), *FOUND)
-        signed = (approval for role in record["requests"][0]["seats"] for approval in role["signed"])
-        assert {approval["who"]: approval["despite"] for approval in signed} == {"alice": CODES, "pia": CODES}
+        signed = (approval for role in record["requests"][0]["roles"] for approval in role["approvals"])
+        assert {approval["signer"]: approval["accepted_warnings"] for approval in signed} == {
+            "alice": CODES,
+            "pia": CODES,
+        }
         published = mail_to("alice", receiver, "Approved: widget 1.0")
         assert_says(published, *KINDS, "alice and pia (by phone) approved and accepted 2 warnings")
 

@@ -79,7 +79,7 @@ def _write_draft() -> bytes:
     answer = (
         '{"root":"<b0>","policy":"<b1>","request":<e3 rita>,"decisions":[<e6 alice>,<e7 bob>,DEVICES],'
         '"attachments":{"<d2>":"<b2>","<d4>":"<b4>","<d5>":"<b5>"},"state":"open",'
-        '"until":"2027-01-05T09:00:00.000Z","ratifies":false,"missing":1,"awaits":["pia"]}'
+        '"until":"2027-01-05T09:00:00.000Z","ratifies":false,"missing":1,"pending_approvers":["pia"]}'
     )
     devices = ",".join(json.dumps(envelope.to_json(), separators=(",", ":")) for envelope in by_devices)
     return b"\n".join([*lines, answer.replace("DEVICES", devices).encode()])

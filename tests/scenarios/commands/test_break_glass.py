@@ -54,20 +54,20 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
 def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) -> None:
     break_glass(team.create_organization(), "1.0")
     skip_time(team, PAST_THE_WINDOW)
-    owed = team.run("alice", "wait widget@1.0 --json", exit_code=6).json["record"]["next"]
-    assert {step["do"] for step in owed} == {"report", "ratify"}
+    owed = team.run("alice", "wait widget@1.0 --json", exit_code=6).json["record"]["next_steps"]
+    assert {step["action"] for step in owed} == {"report", "ratify"}
     team.publish("widget@1.0")
 
     team.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
     team.run("alice", "request widget@1.0 --yes")
     verdict = team.run("bob", "approve widget@1.0 --yes --json").json["record"]["verdict"]
-    assert verdict["condition"] == "provisional"
+    assert verdict["validity"] == "provisional"
     assert "A certificate had expired." in team.run("carol", "approve widget@1.0 --yes").text
 
     skip_time(team, PAST_ITS_END)
 
     record = team.run("alice", "wait widget@1.0 --json").json["record"]
-    assert (record["verdict"]["condition"], record["next"]) == ("good", [])
+    assert (record["verdict"]["validity"], record["next_steps"]) == ("good", [])
     team.publish("widget@1.0")  # The expired break-glass bundle is still in the directory.
     verified = team.verify("1.0", "--json")
     assert (verified.exit, verified.json["provisional"]) == (0, False)

@@ -55,8 +55,8 @@ def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_los
     assert "--supersede" in acme.run("alice", mended, exit_code=3).text
     acme.run("alice", f"{mended} --supersede")
     first, second = acme.run("carol", "approve widget@1.1 --yes --json").json["record"]["requests"]
-    assert (first["ending"], second["is_open"]) == ("superseded", True)
-    assert [name for seat in second["seats"] for name in seat["awaits"]] == ["bob"]
+    assert (first["end_reason"], second["is_open"]) == ("superseded", True)
+    assert [name for seat in second["roles"] for name in seat["pending_approvers"]] == ["bob"]
 
     acme.run("alice", "cancel widget@1.1 --yes")
     assert "was canceled" in acme.run("bob", "approve widget@1.1 --yes", exit_code=3).text

@@ -190,9 +190,9 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
-    assert (seen["says"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
-    assert Path(seen["quotes"][0]).parent.name.startswith("quorumseal-")
-    assert not Path(seen["quotes"][0]).parent.exists()
+    assert (seen["message"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
+    assert Path(seen["details"][0]).parent.name.startswith("quorumseal-")
+    assert not Path(seen["details"][0]).parent.exists()
 
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), REQUESTER_ROLES),))

@@ -23,7 +23,7 @@ from tests.harness.in_memory_org import POLICY, QUORUM, REQUESTER_ROLES
 def found(people: CliOrg, version: str = "1.0") -> str:
     findings = people.run("bob", f"review widget@{version} --json").json["findings"]
     return " ".join(
-        f"{finding['mark']}:{finding['code']}" for finding in findings if finding["code"] != "same-bytes"
+        f"{finding['severity']}:{finding['code']}" for finding in findings if finding["code"] != "same-bytes"
     )
 
 
@@ -89,8 +89,8 @@ def test_a_rejection_of_different_files_is_shown_and_signed_but_is_no_warning(pe
     assert "carol rejected an earlier request for this version, which had different files" in shown
     assert "It sends the token to a caf" in shown
     record = people.run("alice", "show widget@1.0 --json").json["record"]
-    assert record["verdict"]["warnings"] == 0
-    assert record["findings"][0]["finding"]["quotes"] == ["It sends the token to a caf\u00e9."]
+    assert record["verdict"]["warning_count"] == 0
+    assert record["findings"][0]["finding"]["details"] == ["It sends the token to a caf\u00e9."]
 
 
 def test_a_rejection_stays_a_warning_if_any_rejected_file_is_requested_again(people: CliOrg) -> None:

@@ -30,7 +30,7 @@ def has_all_logs(people: CliOrg, name: str) -> bool:
 
 def findings_of(people: CliOrg, line: str) -> dict[str, str]:
     output = json.loads(people.run("carol", f"review {line} --json", exit_code=None).out)
-    return {finding["code"]: finding["mark"] for finding in output["findings"]}
+    return {finding["code"]: finding["severity"] for finding in output["findings"]}
 
 
 def alter_first_log(page: LogPage) -> LogPage:

@@ -52,7 +52,7 @@ def start_log_without_list(people: CliOrg, monkeypatch: pytest.MonkeyPatch) -> N
 def mark_of(people: CliOrg, version: str) -> str | None:
     """Return the severity of the finding about earlier logs in Carol's review."""
     output = json.loads(people.run("carol", f"review widget@{version} {ARTIFACT} --json", exit_code=None).out)
-    return next((found["mark"] for found in output["findings"] if found["code"] == "earlier-logs"), None)
+    return next((found["severity"] for found in output["findings"] if found["code"] == "earlier-logs"), None)
 
 
 @pytest.mark.parametrize("ending", ["last page", "empty page"])

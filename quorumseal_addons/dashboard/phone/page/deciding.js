@@ -118,8 +118,8 @@ function offerDecisions(task, shown, warnings) {
   setStatus(warnings.length ? DISCLAIMER : remainingApprovalsText(task))
 }
 
-function remainingApprovalsText({reported: {missing, awaits}, reader}) {
-  if (!awaits.includes(reader.name) || !(missing > 0)) return ''
+function remainingApprovalsText({reported: {missing, pendingApprovers}, reader}) {
+  if (!pendingApprovers.includes(reader.name) || !(missing > 0)) return ''
   return missing == 1 ? 'Yours is the last required approval.' : `After yours, the request needs ${countOf(missing - 1, 'more approval')}.`
 }
 

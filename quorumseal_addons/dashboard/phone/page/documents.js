@@ -130,9 +130,9 @@ async function openTask(answer, digest, name) {
 }
 
 /** Return the status fields, which the page cannot verify. They contain no free-form text. */
-const readReportedStatus = ({state, until, ratifies, missing, awaits}) => ({
+const readReportedStatus = ({state, until, ratifies, missing, pending_approvers: pending}) => ({
   state: Object.hasOwn(STATES, state) ? state : 'ended', until: fits(until, INSTANT) ? until : null,
-  ratifies: ratifies === true, missing: Number(missing), awaits: listOf(NAME, 1000)(awaits) ? awaits : [],
+  ratifies: ratifies === true, missing: Number(missing), pendingApprovers: listOf(NAME, 1000)(pending) ? pending : [],
 })
 
 const COORDINATOR = document.querySelector('meta[name=coordinator]').content
