@@ -8,12 +8,16 @@ away from the process that has unlocked the signing key. The child process is no
 import os
 import subprocess
 import sys
+import time
 from tempfile import TemporaryFile
 from typing import Final, Protocol
 
 from quorumseal.errors import QuorumsealError, require
 
-_KMS_CREDENTIAL_PREFIXES: Final = ("VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_")
+_SECRET_PREFIXES: Final = (
+    "VAULT_", "AWS_", "AZURE_", "GOOGLE_", "IDENTITY_", "SSH_", "ACTIONS_ID_TOKEN_", "QUORUMSEAL_TOKEN",
+)  # fmt: skip
+_MAX_WINDOWS_MEMORY_BYTES: Final = 4 << 30
 
 
 class Worker(Protocol):
@@ -24,10 +28,8 @@ class Worker(Protocol):
 
 
 def keyless_environment() -> dict[str, str]:
-    """Return the environment without key management service (KMS) credentials, which would allow signing."""
-    return {
-        name: value for name, value in os.environ.items() if not name.startswith(_KMS_CREDENTIAL_PREFIXES)
-    }
+    """Return the environment without what would allow signing: KMS credentials, CI tokens, the SSH agent."""
+    return {name: value for name, value in os.environ.items() if not name.startswith(_SECRET_PREFIXES)}
 
 
 def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
@@ -38,6 +40,17 @@ def run_worker(module: str, request: bytes, *, max_bytes: int, max_seconds: floa
             ``max_bytes``.
     """
     try:
+        if sys.platform == "win32":
+            from quorumseal.platforms.windows_job import run_in_job
+
+            return run_in_job(
+                module,
+                request,
+                keyless_environment(),
+                memory_bytes=_MAX_WINDOWS_MEMORY_BYTES,
+                max_bytes=max_bytes,
+                until=time.monotonic() + max_seconds,
+            )
         with TemporaryFile() as output:
             subprocess.run(  # noqa: S603 - the module name comes from the add-on registry
                 # Without -P, Python would import from the current directory, which may contain downloads.

@@ -18,6 +18,7 @@ from datetime import UTC
 from typing import Final
 
 from quorumseal.kernel.policy import Action
+from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.attachment_reader import MISSING_FINDINGS, REVIEWER_SPECIFIC_WARNINGS
 from quorumseal.record.finding_types import COLLEAGUE_WARNED, Finding, arrange_findings, as_unverified_claim
 from quorumseal.record.key_kinds import KEY_KIND_LIMITS, group_by_key_kind
@@ -96,6 +97,8 @@ def draw_review(
         screen.line()
         screen.line("Findings on this computer")
         draw_findings(screen, own)
+        if SANDBOX_NOTICE and reviewed.action.releases:
+            screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
         _draw_unreported_warnings(screen, reviewed, own, viewer)
     draw_approvals(screen, reviewed, viewer, with_reasons=True)
     if reviewed.reason is not None:

@@ -14,10 +14,11 @@ from typing import Final
 from quorumseal.cli.options import CommandOptions, DiffOptions, add_diff_options
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.frozen import plain
+from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
-from quorumseal.terminal.layout import detect_output_style
+from quorumseal.terminal.layout import GAP, detect_output_style
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.untrusted_text import quote_untrusted_name, shell_quote
 from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
@@ -75,6 +76,8 @@ def run(options: Options) -> int:
         screen = Screen(sys.stdout)
         screen.say(*_describe(warnings, quote_untrusted_name(Path(options.new).name)))
         draw_unsigned_findings(screen, findings)
+        if SANDBOX_NOTICE:
+            screen.say(Severity.FACT, SANDBOX_NOTICE, indent=GAP)
         screen.command("To list the findings in full:", _command_with(options, "--json"))
         if not images:
             screen.command("To view the diff:", _command_with(options, "--diff"))

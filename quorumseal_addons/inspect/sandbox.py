@@ -1,83 +1,64 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the code that parses untrusted files in a sandboxed child process.
 
-Parsers have bugs, and a malicious file may exploit a bug to take over the process that reads the file. Inside
-the sandbox, a compromised process can still return a false result, but it cannot open files, reach the
-network, or start or kill other processes.
+Parsers have bugs, and a malicious file may exploit a bug to take over the process that reads the file. On
+Linux, a compromised process can still return a false result, but it cannot open files, reach the network, or
+start or kill other processes. If that sandbox cannot be set up, files are still read in a separate process,
+and ``list_sandbox_findings`` tells the approver.
 
-The sandbox consists of resource limits and, on Linux, a seccomp filter. If the sandbox cannot be set up,
-files are still read in a separate process, and ``list_sandbox_findings`` tells the approver.
+On macOS and Windows, the process has limits on time and memory and cannot start others, but nothing keeps it
+from the user's files or the network. That is normal for those systems and says nothing about a release, so it
+is a line on the screen (``platforms.sandbox_notice``) instead of a signed finding (ADR 52).
 """
 
-import ctypes
-import os
-import resource
-import select
-import signal
-import struct
-import time
+import sys
 from collections.abc import Callable
-from contextlib import suppress
-from functools import cache
-from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final
 
+from quorumseal.errors import UserFacingError
+from quorumseal.platforms.sandbox_notice import SANDBOX_NOTICE
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
 
+if sys.platform == "win32":
+    from quorumseal.platforms.windows_sandbox import call_in_sandbox
+else:
+    from quorumseal.platforms.unix_sandbox import call_in_sandbox, can_set_up_sandbox, find_allowed_calls
+
 MAX_ANSWER_BYTES: Final = 32 << 20
-_MAX_TRIAL_SECONDS: Final = 30
-_TRIAL_MEMORY_BYTES: Final = 64 << 20
-_MAX_DESCRIPTORS: Final = 1 << 16
-_NO_NEW_PRIVILEGES, _SET_SECCOMP, _FILTER = 38, 22, 2  # prctl(2)
-_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06  # bpf(4)
-_ALLOW, _DENY = 0x7FFF0000, 0x00050001  # A denied system call fails with EPERM.
-_ARCH_OFFSET, _CALL_OFFSET = 4, 0
-_INSTRUCTION: Final = struct.Struct("HBBI")
-
-_ALLOWED_CALLS: Final = {
-    "x86_64": (0xC000003E, (0, 1, 3, 5, 8, 17, 9, 10, 11, 12, 25, 28, 13, 14, 15, 202, 228, 318, 60, 231)),
-    "aarch64": (
-        0xC00000B7,
-        (63, 64, 57, 80, 62, 67, 222, 226, 215, 214, 216, 233, 134, 135, 139, 98, 113, 278, 93, 94),
-    ),
-}
-"""For each CPU architecture, its seccomp identifier (``AUDIT_ARCH_*``) and the numbers of these system calls:
-
-read, write, close, fstat, lseek, pread64; mmap, mprotect, munmap, brk, mremap, madvise; rt_sigaction,
-rt_sigprocmask, rt_sigreturn, futex, clock_gettime, getrandom, exit, exit_group.
-"""
 
 
 def run_sandboxed(
     work: Callable[[], bytes], *, memory_bytes: int, cpu_seconds: int, until: float, reads: int | None = None
 ) -> bytes:
-    """Call ``work`` in a forked, sandboxed process, and return its result.
+    """Call ``work`` in a sandboxed process, and return its result.
 
     Args:
-        work: The function to call. It cannot import modules, because the sandbox forbids opening files.
-        memory_bytes: How much memory the process may use in addition to what it inherits.
+        work: The function to call. It cannot import modules, because the sandbox forbids opening files on
+            Linux. It must be a ``partial`` of a top-level function, because it is pickled on Windows.
+        memory_bytes: How much memory the process may use in addition to what it starts with.
         cpu_seconds: How much CPU time the process may use.
         until: The deadline, as a value of ``time.monotonic``.
-        reads: A file descriptor that stays open for ``work``. Other inherited descriptors are closed.
+        reads: A file descriptor that stays open for ``work``. No other descriptor is inherited.
 
     Returns:
-        The result, or empty bytes if ``work`` fails, misses the deadline, or returns too much data.
+        The result, or empty bytes if ``work`` fails, exceeds a limit, or returns too much data.
+
+    Raises:
+        UserFacingError: If the process cannot be started or limited.
     """
-    needs_sandbox = _can_set_up_sandbox()
-
-    def sandboxed_work() -> bytes:
-        # If the trial succeeded, no finding reports a missing sandbox, so the work must not run without one.
-        return work() if _enter_sandbox(memory_bytes, cpu_seconds) or not needs_sandbox else b""
-
-    return _run_child(sandboxed_work, until, reads)
+    try:
+        return call_in_sandbox(work, memory_bytes, cpu_seconds, until, reads, MAX_ANSWER_BYTES)
+    except OSError as error:
+        reason = f"Cannot start a restricted process to read the files: {error.strerror}"
+        raise UserFacingError("add_on.failed", reason, "Try again, or use another computer.") from None
 
 
 def list_sandbox_findings() -> list[Finding]:
-    """Return a finding if untrusted files are read without a complete sandbox on this computer."""
-    if _can_set_up_sandbox():
+    """Return a finding if untrusted files are read with less protection than is normal for this system."""
+    if sys.platform == "win32" or SANDBOX_NOTICE or can_set_up_sandbox():
         return []
-    if not _find_allowed_calls()[1]:
+    if not find_allowed_calls()[1]:
         says = "Files were read without a seccomp sandbox, which requires Linux on x86-64 or arm64"
         return [Finding(code="no-sandbox", mark=Severity.UNKNOWN, says=says)]
     says = (
@@ -85,103 +66,3 @@ def list_sandbox_findings() -> list[Finding]:
         "Allow seccomp filters, or review the release on another computer"
     )
     return [Finding(code="no-sandbox", mark=Severity.WARNING, says=says)]
-
-
-@cache
-def _can_set_up_sandbox() -> bool:
-    """Test the sandbox in a child process. The child reads no untrusted data, so its result is reliable."""
-    until = time.monotonic() + _MAX_TRIAL_SECONDS
-    return bool(_run_child(lambda: b"yes" if _enter_sandbox(_TRIAL_MEMORY_BYTES, 1) else b"", until, None))
-
-
-def _run_child(work: Callable[[], bytes], until: float, reads: int | None) -> bytes:
-    """Fork, call ``work`` in the child, and collect its output. The child is always killed afterward."""
-    read_end, write_end = os.pipe()
-    child = os.fork()
-    if not child:
-        _child_main(work, write_end, reads)
-    os.close(write_end)
-    try:
-        answer = bytearray()
-        while len(answer) <= MAX_ANSWER_BYTES and (left := until - time.monotonic()) > 0:
-            if select.select([read_end], [], [], left)[0]:
-                if not (chunk := os.read(read_end, 1 << 20)):
-                    return bytes(answer)
-                answer += chunk
-        return b""
-    finally:
-        os.close(read_end)
-        os.kill(child, signal.SIGKILL)
-        os.waitpid(child, 0)
-
-
-def _child_main(work: Callable[[], bytes], pipe: int, reads: int | None) -> NoReturn:
-    try:
-        # Closing standard output matters most. The inspector writes its own result there, and that result
-        # is allowed to contain verified findings.
-        start = 0
-        for descriptor in sorted({pipe, pipe if reads is None else reads, _MAX_DESCRIPTORS}):
-            if start < descriptor:
-                os.closerange(start, descriptor)
-            start = descriptor + 1
-        answer = memoryview(work())
-        while answer:
-            answer = answer[os.write(pipe, answer) :]
-    finally:
-        os._exit(0)  # Skip the cleanup handlers, which belong to the parent process.
-
-
-def _memory_in_use() -> int:
-    with suppress(OSError):
-        return int(Path("/proc/self/statm").read_bytes().split()[0]) * resource.getpagesize()
-    return 0
-
-
-def _enter_sandbox(memory_bytes: int, cpu_seconds: int) -> bool:
-    """Set up as much of the sandbox as possible, and return whether all of it is in effect."""
-    has_limits = True
-    for limit, value in (
-        (resource.RLIMIT_AS, _memory_in_use() + memory_bytes),
-        (resource.RLIMIT_CPU, cpu_seconds),
-        (resource.RLIMIT_FSIZE, 0),
-        (resource.RLIMIT_CORE, 0),
-        (resource.RLIMIT_NPROC, 0),
-        (resource.RLIMIT_NOFILE, 0),
-    ):
-        try:
-            current = resource.getrlimit(limit)[1]
-            lowest = value if current == resource.RLIM_INFINITY else min(value, current)
-            resource.setrlimit(limit, (lowest, lowest))
-        except (OSError, ValueError):
-            has_limits = False  # macOS rejects some limits. The parent still enforces its own deadline.
-    _install_seccomp_filter()
-    try:
-        # Test the filter with a forbidden call, because an outer filter could fake the result of prctl.
-        Path.cwd()
-    except PermissionError:
-        return has_limits
-    except FileNotFoundError:
-        pass  # The call reached the kernel, so the filter is not active.
-    return False
-
-
-def _find_allowed_calls() -> tuple[int, tuple[int, ...]]:
-    """Return this computer's entry in ``_ALLOWED_CALLS``, or an entry without calls if it is unsupported."""
-    system = os.uname()
-    return _ALLOWED_CALLS.get(system.machine, (0, ())) if system.sysname == "Linux" else (0, ())
-
-
-def _install_seccomp_filter() -> None:
-    """Install a seccomp filter that denies all calls except ``_ALLOWED_CALLS``, if the platform has one."""
-    architecture, calls = _find_allowed_calls()
-    if not calls:
-        return
-    program = [(_LOAD, 0, 0, _ARCH_OFFSET), (_JUMP_IF_EQUAL, 0, len(calls) + 1, architecture)]
-    program += [(_LOAD, 0, 0, _CALL_OFFSET)]
-    program += [(_JUMP_IF_EQUAL, len(calls) - index, 0, call) for index, call in enumerate(calls)]
-    program += [(_RETURN, 0, 0, _DENY), (_RETURN, 0, 0, _ALLOW)]
-    code = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*fields) for fields in program))
-    header = ctypes.create_string_buffer(struct.pack("HP", len(program), ctypes.addressof(code)))
-    kernel, none = ctypes.CDLL(None), ctypes.c_ulong(0)
-    kernel.prctl(_NO_NEW_PRIVILEGES, ctypes.c_ulong(1), none, none, none)
-    kernel.prctl(_SET_SECCOMP, ctypes.c_ulong(_FILTER), header)

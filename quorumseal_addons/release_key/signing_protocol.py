@@ -144,7 +144,8 @@ def _run(command: Sequence[str], request: bytes) -> tuple[int, bytes, bytes]:
                 return _read_output(process, until=time.monotonic() + MAX_SECONDS)
             finally:
                 if process.returncode is None:
-                    with suppress(ProcessLookupError):
+                    # macOS raises PermissionError if only zombie processes are left in the group.
+                    with suppress(ProcessLookupError, PermissionError):
                         os.killpg(process.pid, SIGKILL)
 
 

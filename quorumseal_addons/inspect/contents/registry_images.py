@@ -12,7 +12,8 @@ import json
 import tarfile
 import time
 from collections.abc import Iterator, Sequence
-from tempfile import NamedTemporaryFile
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import IO, Final
 
 from quorumseal.addon_api.image_lookup import UNAVAILABLE_CODES
@@ -75,7 +76,8 @@ class ImageReader:
         if (size := platform.size) > MAX_LAYERS_BYTES:
             raise ImageError("image.unreachable", f"the download would be too large ({size / 1e6:.1f} MB)")
         try:
-            with NamedTemporaryFile() as copy:
+            # Windows would not let the reader open a NamedTemporaryFile a second time.
+            with TemporaryDirectory() as directory, Path(directory, "image.tar").open("wb") as copy:
                 _save(repository, platform, copy)
                 copy.flush()
                 found = read_inventory(copy.name, "image.tar", until=self.until)

@@ -8,6 +8,7 @@ these functions return an incomplete result or a critical finding instead of rai
 import hashlib
 import os
 from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from io import BytesIO
 from math import ceil
 from typing import Final
@@ -47,11 +48,7 @@ def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool
         until: The deadline, as a value of ``time.monotonic``.
         with_git_digests: Whether to compute Git blob IDs for a comparison with a source repository.
     """
-
-    def read(descriptor: int, seconds: float) -> bytes:
-        return write_inventory(read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests))
-
-    answer = _read_sandboxed(path, read, until)
+    answer = _read_sandboxed(path, partial(_list_files, name, with_git_digests), until)
     try:
         return read_inventory_bytes(answer)
     except ValueError:
@@ -67,16 +64,21 @@ def read_contents(path: str, name: str, files: Iterable[ContainedFile], *, until
     Files that could not be read are omitted.
     """
     selection = FileSelection(files)
-
-    def read(descriptor: int, seconds: float) -> bytes:
-        read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
-        return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
-
+    read = partial(_extract_files, name, selection)
     answer = BytesIO(_read_sandboxed(path, read, until) if selection.sizes else b"")
     while length := answer.read(_LENGTH_BYTES):
         content = answer.read(int.from_bytes(length))
         selection.offer(hashlib.sha256(content).hexdigest(), content)
     return selection.found
+
+
+def _list_files(name: str, with_git_digests: bool, descriptor: int, seconds: float) -> bytes:
+    return write_inventory(read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests))
+
+
+def _extract_files(name: str, selection: FileSelection, descriptor: int, seconds: float) -> bytes:
+    read_artifact(descriptor, name, seconds, with_git_digests=False, sought=selection)
+    return b"".join(len(data).to_bytes(_LENGTH_BYTES) + data for data in selection.found.values())
 
 
 def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float) -> bytes:
@@ -85,7 +87,7 @@ def _read_sandboxed(path: str, read: Callable[[int, float], bytes], until: float
         descriptor = artifact.fileno()
         seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
         return run_sandboxed(
-            lambda: read(descriptor, seconds),
+            partial(read, descriptor, seconds),
             memory_bytes=MAX_MEMORY_BYTES,
             cpu_seconds=ceil(seconds) + 2,
             until=until,
@@ -102,12 +104,7 @@ def compare_inventories(
     packages_with_scripts: Collection[str] = (),
 ) -> list[Finding]:
     """Run ``find_changes`` in the sandbox. If the comparison does not finish, return a critical finding."""
-
-    def compare() -> bytes:
-        return write_answer(
-            find_changes(old, new, source=source, packages_with_scripts=packages_with_scripts)
-        )
-
+    compare = partial(_compare, old, new, source, frozenset(packages_with_scripts))
     answer = run_sandboxed(
         compare, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_COMPARING_SECONDS, until=until
     )
@@ -115,3 +112,9 @@ def compare_inventories(
         return read_answer(answer)[0] or [UNFINISHED]
     except ValueError:
         return [UNFINISHED]
+
+
+def _compare(
+    old: Inventory | None, new: Inventory, source: SourceFiles | None, scripted: Collection[str]
+) -> bytes:
+    return write_answer(find_changes(old, new, source=source, packages_with_scripts=scripted))

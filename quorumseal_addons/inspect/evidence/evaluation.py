@@ -4,6 +4,7 @@
 import codecs
 import hashlib
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -12,7 +13,7 @@ from quorumseal.addon_registry import ADD_ONS
 from quorumseal.frozen import Frozen
 from quorumseal.record.finding_types import Finding
 from quorumseal.record.severity import Severity
-from quorumseal_addons.inspect.findings import read_answer, warning, write_answer
+from quorumseal_addons.inspect.findings import read_answer, warning
 from quorumseal_addons.inspect.sandbox import run_sandboxed
 
 PROVENANCE: Final = "provenance"
@@ -78,25 +79,11 @@ def _read_claims(
     until: float,
 ) -> tuple[list[Finding], dict[str, list[str]]]:
     """Return the findings about the reports, and the names of signed files and of packages with scripts."""
-    from quorumseal_addons.inspect.evidence.checks import find_claims
-    from quorumseal_addons.inspect.evidence.files import read_evidence
-    from quorumseal_addons.inspect.evidence.report_model import EvidenceKind, list_reports
-
-    def read() -> bytes:
-        now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))
-        return write_answer(
-            find_claims(inputs, now, before, artifacts),
-            signed={
-                file.name
-                for file in now
-                for report in list_reports([file])
-                if report.topic is EvidenceKind.PROVENANCE and report.is_signed
-            },
-            scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
-        )
+    from quorumseal_addons.inspect.evidence.files import write_claims
 
     for encoding in ("utf-8-sig", "cp1252", "unicode_escape"):  # The sandbox cannot import these codecs.
         codecs.lookup(encoding)
+    read = partial(write_claims, inputs, files, earlier, artifacts)
     return read_answer(
         run_sandboxed(read, memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=_MAX_CPU_SECONDS, until=until)
     )

@@ -1,21 +1,50 @@
 # SPDX-License-Identifier: Apache-2.0
 """Detects the format of an evidence file and parses it into a report."""
 
+from collections.abc import Mapping
 from itertools import islice
 from typing import Final
 
+from quorumseal.addon_api.inspector_runner import InspectionInput
 from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.attestations import list_attestations, read_attestation
+from quorumseal_addons.inspect.evidence.checks import find_claims
 from quorumseal_addons.inspect.evidence.format_detection import UNSUPPORTED_REPORT
 from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from quorumseal_addons.inspect.evidence.junit import read_junit
-from quorumseal_addons.inspect.evidence.report_model import EvidenceFile, EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.report_model import (
+    EvidenceFile,
+    EvidenceKind,
+    EvidenceReport,
+    list_reports,
+)
+from quorumseal_addons.inspect.findings import write_answer
 
 MAX_REPORTS: Final = 64
 """The most reports that one file of attestations may contain."""
 MAX_NAMES: Final = 1000
 MAX_DETAILS: Final = 20
 _MAX_SPACE_CHARS: Final = 100
+
+
+def write_claims(
+    inputs: InspectionInput,
+    files: Mapping[str, bytes | None],
+    earlier: Mapping[str, bytes | None],
+    artifacts: Mapping[str, frozenset[str]],
+) -> bytes:
+    """Parse the evidence of a release and its baseline, and return the output of the sandboxed process."""
+    now, before = ([read_evidence(*item) for item in group.items()] for group in (files, earlier))
+    return write_answer(
+        find_claims(inputs, now, before, artifacts),
+        signed={
+            file.name
+            for file in now
+            for report in list_reports([file])
+            if report.topic is EvidenceKind.PROVENANCE and report.is_signed
+        },
+        scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
+    )
 
 
 def read_evidence(name: str, data: bytes | None) -> EvidenceFile:

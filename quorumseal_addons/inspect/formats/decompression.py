@@ -3,7 +3,6 @@
 
 import bz2
 import lzma
-import os
 import sys
 import time
 import zlib
@@ -12,6 +11,8 @@ from functools import cache
 from importlib import import_module
 from types import ModuleType
 from typing import Final, Protocol
+
+from quorumseal.platforms.libc import pread
 
 MAX_FILES: Final = 100_000
 MAX_NAME_CHARS: Final = 4096
@@ -87,7 +88,7 @@ class ResourceBudget:
 def read_part(descriptor: int, start: int, size: int) -> Iterator[bytes]:
     """Yield ``size`` bytes of a file in chunks, beginning at the offset ``start``."""
     while size > 0:
-        data = os.pread(descriptor, min(_CHUNK, size), start)
+        data = pread(descriptor, min(_CHUNK, size), start)
         if not data:
             raise UnreadableArtifactError("the file is truncated")
         start, size = start + len(data), size - len(data)

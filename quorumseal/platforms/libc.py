@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Functions of the C library that Python does not offer on every operating system."""
+
+import ctypes
+import os
+import sys
+from typing import Final
+
+LIBC: Final = ctypes.CDLL("ucrtbase" if sys.platform == "win32" else None, use_errno=True)
+"""The C library that Python has already loaded, so that no directory is searched for it."""
+
+_USAGE_WORDS, _FOOTPRINT_WORD = 12, 9  # The size of macOS's rusage_info_v0, and its ri_phys_footprint.
+
+if sys.platform == "win32":
+
+    def pread(descriptor: int, size: int, offset: int, /) -> bytes:
+        """Read up to ``size`` bytes at ``offset``. Unlike on Unix, this moves the file position."""
+        os.lseek(descriptor, offset, os.SEEK_SET)
+        return os.read(descriptor, size)
+
+else:
+    pread = os.pread
+
+
+def measure_macos_memory(pid: int) -> int:
+    """Return how many bytes of memory a process uses on macOS, including memory that was compressed.
+
+    Raises:
+        ProcessLookupError: If the process has ended.
+        OSError: If the memory cannot be measured.
+    """
+    usage = (ctypes.c_uint64 * _USAGE_WORDS)()
+    if LIBC.proc_pid_rusage(pid, 0, usage):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return int(usage[_FOOTPRINT_WORD])
