@@ -16,6 +16,7 @@ from datetime import datetime
 from functools import partial
 from typing import Any, Final, TypeAlias, TypeVar
 
+from google.protobuf.duration_pb2 import Duration
 from google.protobuf.json_format import ParseDict
 from google.protobuf.message import Message
 
@@ -30,17 +31,23 @@ from coordinator.writer.writer import Batch, Writer
 from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import fields
-from quorumseal.proofs.log.merkle import HASH_SIZE
+from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
-from quorumseal.proofs.strict_json.values import check_digest
+from quorumseal.proofs.strict_json.values import check_digest, digest_of
 from quorumseal.record.release_record import digests_to_read, make_record
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment, check_attachments
-from quorumseal.rules.ceremony_state import ceremonies_of, load_ceremony, newest_releases
+from quorumseal.rules.ceremony_state import CeremonyState, ceremonies_of, load_ceremony, newest_releases
 from quorumseal.rules.log_state import LogState
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.size_limits import MAX_COSIGNATURE_BYTES
-from quorumseal.rules.statement_notes import KeyBlock, Unreadable, attachments_of, statement_notes
+from quorumseal.rules.statement_notes import (
+    KeyBlock,
+    RequestDeclaration,
+    Unreadable,
+    attachments_of,
+    statement_notes,
+)
 from quorumseal.wire.artifact_transfer import CHUNK_BYTES
 from quorumseal.wire.protobuf_conversion import (
     MAX_DIGESTS_PER_CALL,
@@ -73,26 +80,30 @@ _MAX_BATCH_BYTES: Final = MIB
 
 def read_record(
     transaction: Transaction, state: LogState, product: str, version: str, *, at: datetime
-) -> wire.Record:
+) -> wire.ReleaseRecord:
     """Return the record of one product version, or raise ``release.unknown`` if it was never requested."""
     ceremonies = ceremonies_of(transaction, product, version)
     require(bool(ceremonies), "release.unknown")
     record = make_record(
         ceremonies, state, transaction, transaction.attachments(digests_to_read(ceremonies)), at=at
     )
-    return ParseDict(fields(record), wire.Record(), ignore_unknown_fields=True)
+    return ParseDict(fields(record), wire.ReleaseRecord(), ignore_unknown_fields=True)
 
 
 def list_records(
-    transaction: Transaction, state: LogState, request: wire.ListRecordsRequest, *, at: datetime
-) -> wire.ListRecordsResponse:
+    transaction: Transaction, state: LogState, request: wire.ListReleasesRequest, *, at: datetime
+) -> wire.ListReleasesResponse:
     """Return one page of release records, newest first. The page token is a log position."""
     count, token = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE), request.page_token
-    require(not token or (token.isascii() and token.isdigit() and len(token) < 16), "message.malformed")
+    require(
+        not token or (token.isascii() and token.isdigit() and len(token) < 16),
+        "message.malformed",
+        field="page_token",
+    )
     before = int(token) if token else None
     releases = newest_releases(transaction, count, product=request.product or None, before=before)
-    return wire.ListRecordsResponse(
-        records=[
+    return wire.ListReleasesResponse(
+        releases=[
             read_record(transaction, state, product, version, at=at) for _, product, version in releases
         ],
         next_page_token=str(releases[-1][0]) if len(releases) == count else "",
@@ -101,14 +112,17 @@ def list_records(
 
 def take_statement(
     envelope: Envelope, attachments: Mapping[str, Attachment], daily_bytes: int, batch: Batch
-) -> None:
-    """Log a statement and store its attachments. If the attachments are rejected, nothing is logged."""
+) -> tuple[Statement, bool]:
+    """Log a statement and store its attachments. If the attachments are rejected, nothing is logged.
+
+    The result is the statement, and whether it is new.
+    """
     state_machine = batch.state_machine
     before = state_machine.state
     require(before is not None, "coordinator.not_founded")
     statement = state_machine.submit(envelope)
     if state_machine.state is before:
-        return  # The statement is a duplicate. Do not restore attachments that were erased since then.
+        return statement, False  # Do not restore attachments that were erased since the first submission.
     check_attachments(statement, [*attachments.values()])
     # Only a rejection or a key block is accepted with unreadable notes. The digests in such notes may not all
     # refer to attachments.
@@ -120,6 +134,7 @@ def take_statement(
         batch.transaction.put_attachment(attachment)
     if isinstance(statement, KeyBlock):
         run_maintenance(batch)
+    return statement, True
 
 
 def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, *, at: datetime) -> None:
@@ -150,42 +165,46 @@ class CoordinatorServicer:
         self._find_handler, self._limits = find_handler, limits
         self.pages = LogPager(writer)
         self.by_call: Mapping[str, Answer] = {
-            "Start": partial(self._submit, wire.StartResponse()),
-            "StartForJob": self._start_for_job,
-            "Decide": partial(self._submit, wire.DecideResponse()),
-            "Declare": partial(self._submit, wire.DeclareResponse()),
-            "GetRecord": self._get_record,
-            "ListRecords": self._list_records,
-            "GetPublished": self._get_published,
+            "SubmitStatement": self._submit_statement,
+            "RequestReleaseForJob": self._request_release_for_job,
+            "GetRelease": self._get_release,
+            "ListReleases": self._list_releases,
+            "GetBundle": self._get_bundle,
             "ReadLog": self._read_log,
-            "Cosign": self._cosign,
-            "GetAttachment": self._get_attachment,
+            "SubmitCosignature": self._submit_cosignature,
+            "BatchGetAttachments": self._batch_get_attachments,
             "PutArtifact": self._put_artifact,
             "GetArtifact": self._get_artifact,
             "GetPolicy": self._get_policy,
-            "PutProposal": self._put_proposal,
-            "GetProposals": self._get_proposals,
+            "SubmitProposal": self._submit_proposal,
+            "GetPendingChanges": self._get_pending_changes,
             "GetInvitation": self._get_invitation,
             "Enroll": self._enroll,
             "CallAddOn": self._call_add_on,
         }
 
-    async def _submit(
-        self,
-        done: Message,
-        request: wire.StartRequest | wire.DecideRequest | wire.DeclareRequest,
-        slot: ConcurrencySlot,
-    ) -> Message:
+    async def _submit_statement(self, request: wire.SubmitStatementRequest, slot: ConcurrencySlot) -> Message:
         """Accept a signed statement from any member, so that members can submit for air-gapped signers."""
         require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
         envelope = read_envelope(request.statement)
         sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
         attachments = {attachment.digest: attachment for attachment in sent}
         work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
-        await slot.in_writer(self._writer, work)
-        return done
+        statement, is_new = await slot.in_writer(self._writer, work)
+        response = wire.SubmitStatementResponse(statement_digest=statement.digest, duplicate=not is_new)
+        if isinstance(statement, Request | Decision | RequestDeclaration):
+            response.request_digest = (
+                statement.digest if isinstance(statement, Request) else statement.request
+            )
+            with suppress(QuorumsealError):  # The statement is in the log, so this RPC must not fail anymore.
+                response.request_state = (
+                    await self._ceremony(slot, response.request_digest)
+                ).ending or "open"
+        return response
 
-    async def _start_for_job(self, request: wire.StartForJobRequest, slot: ConcurrencySlot) -> Message:
+    async def _request_release_for_job(
+        self, request: wire.RequestReleaseForJobRequest, slot: ConcurrencySlot
+    ) -> Message:
         assert slot.caller.start_for_job is not None  # noqa: S101 - only CI jobs are admitted to this RPC
         response: Message = await slot.in_thread(partial(slot.caller.start_for_job, request))
         return response
@@ -193,65 +212,70 @@ class CoordinatorServicer:
     async def _put_artifact(self, request: wire.PutArtifactRequest, slot: ConcurrencySlot) -> Message:
         chunk, state = ArtifactChunk(size=request.size, data=request.data), self._state()
         require(len(chunk.data) <= CHUNK_BYTES, "limit.size")
-        if not request.request:
+        if not request.request_digest:
             write = partial(self._artifacts.write_shipped, slot.caller, state)
         else:
-            if (ceremony := state.open_ceremonies.get(digest := check_digest(request.request))) is None:
-                ceremony = await self._read(slot, lambda history, _: load_ceremony(history, digest))
+            ceremony = await self._ceremony(slot, check_digest(request.request_digest))
             write = partial(self._artifacts.write, slot.caller, ceremony)
-        work = partial(write, request.sha256, request.offset, chunk)
-        return wire.PutArtifactResponse(stored=await slot.in_thread(work, self.transfer_threads))
+        work = partial(write, _read_hash(request.digest), request.offset, chunk)
+        return wire.PutArtifactResponse(received_size=await slot.in_thread(work, self.transfer_threads))
 
     async def _get_artifact(self, request: wire.GetArtifactRequest, slot: ConcurrencySlot) -> Message:
-        require(len(request.sha256) == HASH_SIZE, "message.malformed")
-        work = partial(self._artifacts.read, slot.caller, self._state(), request.sha256, request.offset)
+        work = partial(
+            self._artifacts.read, slot.caller, self._state(), _read_hash(request.digest), request.offset
+        )
         chunk = await slot.in_thread(work, self.transfer_threads)
         return wire.GetArtifactResponse(size=chunk.size, data=chunk.data)
 
-    async def _get_record(self, request: wire.GetRecordRequest, slot: ConcurrencySlot) -> Message:
+    async def _get_release(self, request: wire.GetReleaseRequest, slot: ConcurrencySlot) -> Message:
         at = self._writer.clock.now()
         read = partial(read_record, product=request.product, version=request.version, at=at)
-        return wire.GetRecordResponse(record=await self._read(slot, read))
+        return wire.GetReleaseResponse(release=await self._read(slot, read))
 
-    async def _list_records(self, request: wire.ListRecordsRequest, slot: ConcurrencySlot) -> Message:
+    async def _list_releases(self, request: wire.ListReleasesRequest, slot: ConcurrencySlot) -> Message:
         return await self._read(slot, partial(list_records, request=request, at=self._writer.clock.now()))
 
-    async def _get_published(self, request: wire.GetPublishedRequest, slot: ConcurrencySlot) -> Message:
-        digest = check_digest(request.request) if request.request else None
+    async def _get_bundle(self, request: wire.GetBundleRequest, slot: ConcurrencySlot) -> Message:
+        digest = check_digest(request.request_digest) if request.request_digest else None
         found = await slot.in_thread(partial(self._published, digest))
-        return wire.GetPublishedResponse(
+        return wire.GetBundleResponse(
             bundle_name=found.bundle_name,
             bundle=found.bundle,
-            status=found.status,
-            places=found.places,
-            beside=dict(found.beside),
-            undelivered={delivery.add_on: delivery.trouble for delivery in found.undelivered},
+            status_file=found.status,
+            published_locations=found.places,
+            sidecar_files=dict(found.beside),
+            pending_add_ons={delivery.add_on: delivery.trouble for delivery in found.undelivered},
         )
 
     async def _read_log(self, request: wire.ReadLogRequest, slot: ConcurrencySlot) -> Message:
-        require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
+        wait_seconds = _read_wait(request.max_wait)
         origin = request.origin or None
         if slot.caller.witness is not None:
-            self._writer.record_witness_position(slot.caller.witness, origin, request.start)
-        if origin is None and request.recent:
+            self._writer.record_witness_position(slot.caller.witness, origin, request.start_index)
+        if origin is None and request.skip_old_logs:
             origin = await slot.in_thread(self._writer.reader.find_recent_log)
-        page = await self.pages.read(slot, origin, request.start, request.wait_seconds)
+        page = await self.pages.read(slot, origin, request.start_index, wait_seconds)
         return wire.ReadLogResponse(
             origin=page.origin,
-            start=page.start,
+            start_index=page.start,
             entries=page.entries,
             frontier=page.frontier,
             checkpoint=page.checkpoint,
-            is_last=page.is_last,
+            is_last_page=page.is_last,
         )
 
-    async def _cosign(self, request: wire.CosignRequest, slot: ConcurrencySlot) -> Message:
-        require(len(request.note) <= MAX_COSIGNATURE_BYTES, "limit.size")
+    async def _submit_cosignature(
+        self, request: wire.SubmitCosignatureRequest, slot: ConcurrencySlot
+    ) -> Message:
+        require(len(request.checkpoint) <= MAX_COSIGNATURE_BYTES, "limit.size")
         slot.budget.charge(_COSIGN_COST)
-        await slot.wait_for(self._writer.cosign(request.note))
-        return wire.CosignResponse()
+        return wire.SubmitCosignatureResponse(
+            logged=await slot.wait_for(self._writer.cosign(request.checkpoint))
+        )
 
-    async def _get_attachment(self, request: wire.GetAttachmentRequest, slot: ConcurrencySlot) -> Message:
+    async def _batch_get_attachments(
+        self, request: wire.BatchGetAttachmentsRequest, slot: ConcurrencySlot
+    ) -> Message:
         return await self._read(slot, lambda transaction, _: _read_attachments(transaction, request))
 
     async def _get_policy(self, _: wire.GetPolicyRequest, __: ConcurrencySlot) -> Message:
@@ -259,21 +283,23 @@ class CoordinatorServicer:
         roots = [write_envelope(envelope) for envelope in signed.roots]
         return wire.GetPolicyResponse(roots=roots, policy=write_envelope(signed.policy))
 
-    async def _put_proposal(self, request: wire.PutProposalRequest, slot: ConcurrencySlot) -> Message:
+    async def _submit_proposal(self, request: wire.SubmitProposalRequest, slot: ConcurrencySlot) -> Message:
         sent = await slot.in_thread(partial(read_object, request.proposal, Proposal))
         await slot.in_writer(self._writer, partial(self._membership.take_proposal, sent, slot.caller))
         with suppress(QuorumsealError):  # The proposal is stored, so adoption is retried in the background.
             await slot.in_writer(self._writer, self._membership.adopt)
-        return wire.PutProposalResponse()
+        digest, head = digest_of(sent.policy_payload), self._writer.head
+        is_adopted = head is not None and digest in head.state.policy.lineage
+        return wire.SubmitProposalResponse(policy_digest=digest, adopted=is_adopted)
 
-    async def _get_proposals(self, _: wire.GetProposalsRequest, slot: ConcurrencySlot) -> Message:
+    async def _get_pending_changes(self, _: wire.GetPendingChangesRequest, slot: ConcurrencySlot) -> Message:
         def read() -> Message:
             self._membership.refresh()
             pending = self._membership.directory.pending(at=self._writer.clock.now())
-            return wire.GetProposalsResponse(
+            return wire.GetPendingChangesResponse(
                 proposals=[canonical_json(proposal.to_json()) for proposal in pending.proposals],
                 enrollments=[write_envelope(envelope) for envelope in pending.enrollments],
-                invited=pending.invited,
+                invited_names=pending.invited,
             )
 
         return await slot.in_thread(read)
@@ -289,12 +315,12 @@ class CoordinatorServicer:
 
     async def _enroll(self, request: wire.EnrollRequest, slot: ConcurrencySlot) -> Message:
         work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organisation)
-        await slot.in_writer(self._writer, work)
+        name = await slot.in_writer(self._writer, work)
         await slot.in_thread(self._membership.refresh)
-        return wire.EnrollResponse()
+        return wire.EnrollResponse(name=name)
 
     async def _call_add_on(self, request: wire.CallAddOnRequest, slot: ConcurrencySlot) -> Message:
-        require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
+        wait_seconds = _read_wait(request.max_wait)
         handler = self._find_handler(request.add_on)
         if handler is None:
             raise QuorumsealError("add_on.unknown")
@@ -306,7 +332,7 @@ class CoordinatorServicer:
         request.ClearField("message")  # A waiting RPC releases its slot, so it must free this memory.
         coming = asyncio.wrap_future(answer)
         try:
-            await self.pages.wait_while_serving(slot, coming, request.wait_seconds)
+            await self.pages.wait_while_serving(slot, coming, wait_seconds)
         finally:
             answer.cancel()
         return wire.CallAddOnResponse(message=b"" if answer.cancelled() else await coming)
@@ -316,6 +342,10 @@ class CoordinatorServicer:
         if head is None:
             raise QuorumsealError("coordinator.not_founded")
         return head.state
+
+    async def _ceremony(self, slot: ConcurrencySlot, digest: str) -> CeremonyState:
+        found = self._state().open_ceremonies.get(digest)
+        return found or await self._read(slot, lambda history, _: load_ceremony(history, digest))
 
     async def _read(self, slot: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
         state = self._state()
@@ -327,18 +357,28 @@ class CoordinatorServicer:
         return await slot.in_thread(work)
 
 
+def _read_hash(digest: str) -> bytes:
+    return bytes.fromhex(check_digest(digest).removeprefix("sha256:"))
+
+
+def _read_wait(wait: Duration) -> float:
+    seconds = wait.seconds + wait.nanos / 1e9
+    require(0 <= seconds <= MAX_WAIT_SECONDS, "message.malformed", field="max_wait")
+    return seconds
+
+
 def _read_attachments(
-    transaction: Transaction, request: wire.GetAttachmentRequest
-) -> wire.GetAttachmentResponse:
+    transaction: Transaction, request: wire.BatchGetAttachmentsRequest
+) -> wire.BatchGetAttachmentsResponse:
     """Read attachments one at a time, because each can be large. List those that do not fit as deferred."""
-    answer, size = wire.GetAttachmentResponse(), 0
+    answer, size = wire.BatchGetAttachmentsResponse(), 0
     for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
         if size > _MAX_BATCH_BYTES:
-            answer.deferred.append(digest)
+            answer.deferred_digests.append(digest)
         elif found := transaction.attachments([digest]).get(digest):
             size += len(found.data)
-            if size > _MAX_BATCH_BYTES and (answer.attachments or not request.with_large):
-                answer.deferred.append(digest)
+            if size > _MAX_BATCH_BYTES and (answer.attachments or not request.allow_large):
+                answer.deferred_digests.append(digest)
             else:
                 answer.attachments.append(found.data)
     return answer

@@ -309,12 +309,13 @@ def _members_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_membership(batch.transaction), batch.state_machine.state)
 
 
-def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> None:
-    """Verify a signed enrollment and store it. This is a work item for the writer."""
+def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> str:
+    """Verify a signed enrollment, store it, and return its name. This is a work item for the writer."""
     enrollment = open_enrollment(envelope)
     require(enrollment.organisation == organisation, "enrollment.voucher")
     enroll(batch.transaction, _members_of(batch), envelope, enrollment, at=batch.state_machine.at)
     run_maintenance(batch)
+    return enrollment.name
 
 
 def run_maintenance(batch: Batch) -> None:

@@ -64,7 +64,7 @@ class SubscriberHost(AddOnHost, Protocol):
         """Register the handler for the messages that agents send to an add-on with ``AgentHost.call``."""
 
     def admit_jobs(self, admit: JobAdmission) -> None:
-        """Register the function that authenticates callers of the ``StartForJob`` RPC."""
+        """Register the function that authenticates callers of the ``RequestReleaseForJob`` RPC."""
 
     def expect(self, add_on: str) -> None:
         """Declare that an add-on delivers files for releases, so that ``fetch`` can report pending ones."""

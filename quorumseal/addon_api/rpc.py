@@ -41,7 +41,7 @@ class AdmittedJob(Frozen):
     key: PublicKey
     """The key with which the coordinator signs requests on behalf of CI jobs."""
     start: Callable[[Any], str | None]
-    """Handles the job's ``StartForJobRequest``. The coordinator calls this function in a worker thread.
+    """Handles the job's ``RequestReleaseForJobRequest``. The coordinator calls it in a worker thread.
 
     The result is the digest of the request whose files the job may upload, or None if it may upload nothing.
     """

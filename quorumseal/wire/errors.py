@@ -1,24 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Serializes the errors that the coordinator returns to its callers.
+"""Converts errors to and from ``google.rpc.Status`` messages, as gRPC's richer error model defines them.
 
-An error is sent as a code and a few facts (named values), which the client turns into sentences. Because no
-free text is accepted, a compromised coordinator cannot display misleading instructions to a signer.
+The status contains an ``ErrorInfo`` with the error's code and a few facts (named values), which the client
+turns into sentences. The client discards the status message and all other free text, so a compromised
+coordinator cannot display misleading instructions to a signer.
+
+The ``google.rpc`` modules are imported only when an RPC fails, so that they do not slow down every command.
 """
 
 import re
+from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
 from google.protobuf.message import DecodeError
 
 from quorumseal.errors import CoordinatorError, Fact, FormatError, QuorumsealError
-from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import format_timestamp, read_instant
-from quorumseal.wire.v1 import coordinator_pb2 as wire
 
-ERROR_TRAILER: Final = "quorumseal-refusal-bin"
-MAX_ERROR_BYTES: Final = 4096
-"""gRPC drops trailers that are twice this size."""
+ERROR_TRAILER: Final = "grpc-status-details-bin"
+ERROR_DOMAIN: Final = "quorumseal.dev"
+MAX_INFO_BYTES: Final = 3072
+"""The size limit for an ``ErrorInfo``. gRPC may drop trailers that total more than 8 KiB."""
 MAX_FACTS: Final = 8
 MAX_TEXTS_PER_FACT: Final = 16
 
@@ -37,7 +40,9 @@ RETRYABLE_CODES: Final = frozenset(
 HALTED_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
 """Codes which mean that the coordinator did not process the request, and cannot until someone intervenes."""
 
-_CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
+_REASON: Final = re.compile(r"(ADD_ON|BREAK_GLASS|[A-Z]{1,24})_([A-Z_]{1,32})")
+"""Matches the two parts of an error code in the spelling of ``ErrorInfo``, such as ``REQUEST_EXPIRED``."""
+_NUMBER: Final = re.compile(r"0|[1-9][0-9]{0,14}")
 _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """Matches a name, version, or digest. Spaces are excluded, so a fact cannot be a sentence or a command."""
@@ -63,34 +68,39 @@ _CODES: Final = frozenset(
 """Other codes that a coordinator may return. Only the client may report a revocation or a split view."""
 
 
-def write_error(error: QuorumsealError) -> bytes:
-    """Serialize an error's code, and those of its facts that ``read_error`` would accept."""
-    message = wire.Refusal(code=error.code)
+def write_error(error: QuorumsealError, status_code: int, message: str) -> bytes:
+    """Serialize an error as a ``google.rpc.Status``, with the facts that ``read_error`` would accept."""
+    from google.rpc import error_details_pb2, status_pb2
+
+    info = error_details_pb2.ErrorInfo(reason=error.code.replace(".", "_").upper(), domain=ERROR_DOMAIN)
     for name, fact in list(error.facts.items())[:MAX_FACTS]:
-        written = _write_fact(fact)
-        if _read_fact(written) is not None:
-            message.facts[name].CopyFrom(written)
-            if message.ByteSize() > MAX_ERROR_BYTES:
-                del message.facts[name]
-    return message.SerializeToString()
+        if (text := _write_fact(fact)) is not None:
+            info.metadata[name] = text
+            if info.ByteSize() > MAX_INFO_BYTES:
+                del info.metadata[name]
+    status = status_pb2.Status(code=status_code, message=message)
+    status.details.add().Pack(info)
+    return status.SerializeToString()
 
 
 def read_error(data: bytes) -> CoordinatorError:
-    """Parse the coordinator's untrusted error, keeping only facts that are single words, numbers, or times.
+    """Parse an untrusted ``google.rpc.Status``, keeping only facts that are single words, numbers, or times.
 
     If the code is malformed or is not allowed from a coordinator, the result is ``coordinator.refused``.
     """
-    try:
-        message = wire.Refusal.FromString(data)
-    except DecodeError:
-        message = wire.Refusal()
-    if not _CODE.fullmatch(message.code):
+    from google.rpc import error_details_pb2, status_pb2
+
+    info = error_details_pb2.ErrorInfo()
+    with suppress(DecodeError):
+        any(detail.Unpack(info) for detail in status_pb2.Status.FromString(data).details)
+    if info.domain != ERROR_DOMAIN or not (reason := _REASON.fullmatch(info.reason)):
         return CoordinatorError("coordinator.refused")
-    if not is_allowed_error_code(message.code):
-        return CoordinatorError("coordinator.refused", said=message.code)
-    names = [name for name in sorted(message.facts) if _FACT_NAME.fullmatch(name)][:MAX_FACTS]
-    facts = {name: fact for name in names if (fact := _read_fact(message.facts[name])) is not None}
-    return CoordinatorError(message.code, **facts)
+    code = ".".join(reason.groups()).lower()
+    if not is_allowed_error_code(code):
+        return CoordinatorError("coordinator.refused", said=code)
+    names = [name for name in sorted(info.metadata) if _FACT_NAME.fullmatch(name)][:MAX_FACTS]
+    facts = {name: fact for name in names if (fact := _read_fact(name, info.metadata[name])) is not None}
+    return CoordinatorError(code, **facts)
 
 
 def is_allowed_error_code(code: str) -> bool:
@@ -100,28 +110,19 @@ def is_allowed_error_code(code: str) -> bool:
     )
 
 
-def _write_fact(fact: Fact) -> wire.Fact:
-    match fact:
-        case str():
-            return wire.Fact(text=fact) if fact.isascii() else wire.Fact()
-        case int():
-            return wire.Fact(number=fact) if abs(fact) <= MAX_INTEGER else wire.Fact()
-        case datetime():
-            return wire.Fact(instant=format_timestamp(fact))
-    return wire.Fact(texts=wire.Fact.Texts(texts=[*filter(str.isascii, fact)][:MAX_TEXTS_PER_FACT]))
+def _write_fact(fact: Fact) -> str | None:
+    if isinstance(fact, tuple):
+        return ",".join([*filter(_WORD.fullmatch, fact)][:MAX_TEXTS_PER_FACT])
+    text = format_timestamp(fact) if isinstance(fact, datetime) else str(fact)
+    return text if _WORD.fullmatch(text) else None
 
 
-def _read_fact(message: wire.Fact) -> Fact | None:
-    match message.WhichOneof("kind"):
-        case "text" if _WORD.fullmatch(message.text):
-            return message.text
-        case "number" if 0 <= message.number <= MAX_INTEGER:
-            return message.number
-        case "texts":
-            return tuple(filter(_WORD.fullmatch, message.texts.texts[:MAX_TEXTS_PER_FACT]))
-        case "instant":
-            try:
-                return read_instant(message.instant)
-            except FormatError:
-                return None
-    return None
+def _read_fact(name: str, text: str) -> Fact | None:
+    """Infer a fact's type from its form, because ``ErrorInfo`` has only strings. A list has commas."""
+    if not text or "," in text:
+        return tuple(filter(_WORD.fullmatch, text.split(",")[:MAX_TEXTS_PER_FACT]))
+    if name in ("limit", "size") and _NUMBER.fullmatch(text):  # Other digits can be a name or a version.
+        return int(text)
+    with suppress(FormatError):
+        return read_instant(text)
+    return text if _WORD.fullmatch(text) else None

@@ -8,6 +8,7 @@ structure. The client does not verify signatures or log entries. The agent's rep
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from datetime import timedelta
 from functools import cached_property
 from typing import Final, TypeVar
 
@@ -16,13 +17,11 @@ from google.protobuf.message import DecodeError, Message
 from quorumseal.addon_registry import SIDECAR_DIRECTORIES
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
-from quorumseal.kernel.statements import Approval, Rejection, Request
 from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.fields import FieldReader
-from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json, read_json
+from quorumseal.proofs.strict_json.parser_and_writer import MAX_INTEGER, canonical_json
 from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposal_document import Proposal
@@ -73,67 +72,69 @@ class GrpcTransport:
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
         request = wire.ReadLogRequest(
-            origin=origin or "", start=start, wait_seconds=wait_seconds, recent=origin is None
+            origin=origin or "",
+            start_index=start,
+            max_wait=timedelta(seconds=wait_seconds),
+            skip_old_logs=origin is None,
         )
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
         with _parsing_response():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
             require(all(len(node_hash) == HASH_SIZE for node_hash in frontier), "coordinator.answer")
             require(
-                page.start <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES, "coordinator.answer"
+                page.start_index <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES,
+                "coordinator.answer",
             )
             return LogPage(
                 origin=page.origin and check_log_origin(page.origin),
-                start=page.start,
+                start=page.start_index,
                 entries=at_most(MAX_PAGE_ENTRIES, page.entries),
                 frontier=frontier,
                 checkpoint=page.checkpoint,
-                is_last=page.is_last,
+                is_last=page.is_last_page,
             )
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
-        statement, attached = write_envelope(envelope), [attachment.data for attachment in attachments]
-        match FieldReader(read_json(envelope.payload)).text("predicateType"):
-            case Request.TYPE:
-                self._call(wire.StartRequest(statement=statement, attachments=attached), wire.StartResponse)
-            case Approval.TYPE | Rejection.TYPE:
-                self._call(wire.DecideRequest(statement=statement, attachments=attached), wire.DecideResponse)
-            case _:
-                declared = wire.DeclareRequest(statement=statement, attachments=attached)
-                self._call(declared, wire.DeclareResponse)
+        attached = [attachment.data for attachment in attachments]
+        request = wire.SubmitStatementRequest(statement=write_envelope(envelope), attachments=attached)
+        self._call(request, wire.SubmitStatementResponse)
 
     def cosign(self, note: bytes) -> None:
-        self._call(wire.CosignRequest(note=note), wire.CosignResponse)
+        self._call(wire.SubmitCosignatureRequest(checkpoint=note), wire.SubmitCosignatureResponse)
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         found: dict[str, Attachment] = {}
-        remaining, with_large = sorted(set(digests)), False
+        remaining, allow_large = sorted(set(digests)), False
         ends_at = time.monotonic() + TRANSFER_SECONDS
         while remaining:
             batch, remaining = remaining[:MAX_DIGESTS_PER_CALL], remaining[MAX_DIGESTS_PER_CALL:]
-            seconds = min(TRANSFER_SECONDS if with_large else CALL_SECONDS, ends_at - time.monotonic())
+            seconds = min(TRANSFER_SECONDS if allow_large else CALL_SECONDS, ends_at - time.monotonic())
             if seconds <= 0:
                 raise self._channels.unreachable("slow")
-            request = wire.GetAttachmentRequest(digests=batch, with_large=with_large)
-            answer = self._call(request, wire.GetAttachmentResponse, seconds)
+            request = wire.BatchGetAttachmentsRequest(digests=batch, allow_large=allow_large)
+            answer = self._call(request, wire.BatchGetAttachmentsResponse, seconds)
             with _parsing_response():
                 sent = [Attachment(data=data) for data in at_most(len(batch), answer.attachments)]
-                deferred = set(at_most(len(batch), answer.deferred)).intersection(batch)
+                deferred = set(at_most(len(batch), answer.deferred_digests)).intersection(batch)
             found |= {digest: attachment for attachment in sent if (digest := attachment.digest) in batch}
-            require(not with_large or len(deferred) < len(batch), "coordinator.answer")
-            remaining, with_large = [*sorted(deferred), *remaining], bool(deferred)
+            require(not allow_large or len(deferred) < len(batch), "coordinator.answer")
+            remaining, allow_large = [*sorted(deferred), *remaining], bool(deferred)
         return found
 
     def put_artifact(self, request: str, sha256: bytes, offset: int, chunk: ArtifactChunk) -> int:
         sent = wire.PutArtifactRequest(
-            request=request, sha256=sha256, size=chunk.size, offset=offset, data=chunk.data
+            request_digest=request,
+            digest=f"sha256:{sha256.hex()}",
+            size=chunk.size,
+            offset=offset,
+            data=chunk.data,
         )
         return self._call(
             sent, wire.PutArtifactResponse, PUT_ARTIFACT_SECONDS, self._transfer_channels
-        ).stored
+        ).received_size
 
     def get_artifact(self, sha256: bytes, offset: int) -> ArtifactChunk:
-        request = wire.GetArtifactRequest(sha256=sha256, offset=offset)
+        request = wire.GetArtifactRequest(digest=f"sha256:{sha256.hex()}", offset=offset)
         answer = self._call(request, wire.GetArtifactResponse, TRANSFER_SECONDS, self._transfer_channels)
         return ArtifactChunk(size=answer.size, data=answer.data)
 
@@ -142,37 +143,37 @@ class GrpcTransport:
         return self._channels.for_transfers()
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        answer = self._call(wire.GetPublishedRequest(request=request or ""), wire.GetPublishedResponse)
+        answer = self._call(wire.GetBundleRequest(request_digest=request or ""), wire.GetBundleResponse)
         with _parsing_response():
             require("/" not in answer.bundle_name, "coordinator.answer")
             return PublishedRelease(
                 bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
                 bundle=answer.bundle,
-                status=answer.status,
-                places=at_most(MAX_PLACES, answer.places),
+                status=answer.status_file,
+                places=at_most(MAX_PLACES, answer.published_locations),
                 beside=tuple(
-                    (_check_sidecar_path(path), answer.beside[path])
-                    for path in at_most(MAX_SIDECAR_FILES, sorted(answer.beside))
+                    (_check_sidecar_path(path), answer.sidecar_files[path])
+                    for path in at_most(MAX_SIDECAR_FILES, sorted(answer.sidecar_files))
                 ),
                 undelivered=tuple(
-                    PendingDelivery(add_on=check_name(name), trouble=answer.undelivered[name])
-                    for name in at_most(MAX_PLACES, sorted(answer.undelivered))
+                    PendingDelivery(add_on=check_name(name), trouble=answer.pending_add_ons[name])
+                    for name in at_most(MAX_PLACES, sorted(answer.pending_add_ons))
                 ),
             )
 
     def get_pending(self) -> PendingPolicyChanges:
-        answer = self._call(wire.GetProposalsRequest(), wire.GetProposalsResponse)
+        answer = self._call(wire.GetPendingChangesRequest(), wire.GetPendingChangesResponse)
         with _parsing_response():
             proposals = at_most(MAX_PROPOSALS, answer.proposals)
             return PendingPolicyChanges(
                 proposals=tuple(read_object(proposal, Proposal) for proposal in proposals),
                 enrollments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrollments))),
-                invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited))),
+                invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited_names))),
             )
 
     def put_proposal(self, proposal: Proposal) -> None:
-        request = wire.PutProposalRequest(proposal=canonical_json(proposal.to_json()))
-        self._call(request, wire.PutProposalResponse)
+        request = wire.SubmitProposalRequest(proposal=canonical_json(proposal.to_json()))
+        self._call(request, wire.SubmitProposalResponse)
 
     def needs_signing_key(self) -> bool:
         """Ask whether the caller's invitation is for a signer. An auditor does not need a signing key."""
@@ -182,7 +183,9 @@ class GrpcTransport:
         self._call(wire.EnrollRequest(enrollment=write_envelope(enrollment)), wire.EnrollResponse)
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
-        request = wire.CallAddOnRequest(add_on=add_on, message=message, wait_seconds=wait_seconds)
+        request = wire.CallAddOnRequest(
+            add_on=add_on, message=message, max_wait=timedelta(seconds=wait_seconds)
+        )
         return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
 
     def close(self) -> None:
@@ -243,7 +246,7 @@ def start_for_job(
     address: str,
     fingerprint: bytes,
     header: str,
-    request: wire.StartForJobRequest,
+    request: wire.RequestReleaseForJobRequest,
     files: Mapping[bytes, str] | None = None,
 ) -> bool:
     """Request a release for a CI job, which authenticates with the OIDC token in ``header``.
@@ -254,11 +257,13 @@ def start_for_job(
     certificate = fetch_certificate(address, fingerprint)
     channels = ChannelPool(address, certificate, "", header, RETRY_SECONDS, CoordinatorTimeBudget())
     with closing(GrpcTransport(channels)) as connection:
-        answer = connection._call(request, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
-        require(answer.ticket.isascii() and answer.ticket.isprintable(), "coordinator.answer")
-        if answer.ticket and files:
-            upload_release(GrpcTransport(channels.for_transfers(answer.ticket)), answer.request, files)
-    return bool(answer.ticket)
+        answer = connection._call(request, wire.RequestReleaseForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001
+        require(answer.upload_token.isascii() and answer.upload_token.isprintable(), "coordinator.answer")
+        if answer.upload_token and files:
+            upload_release(
+                GrpcTransport(channels.for_transfers(answer.upload_token)), answer.request_digest, files
+            )
+    return bool(answer.upload_token)
 
 
 def fetch_certificate(address_list: str, fingerprint: bytes) -> bytes | None:

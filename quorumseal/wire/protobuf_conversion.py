@@ -13,7 +13,7 @@ from quorumseal.proofs.strict_json.parser_and_writer import read_json
 from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
-SERVICE: Final = "quorumseal.v1.CoordinatorService"
+SERVICE: Final = "quorumseal_api.v1.CoordinatorService"
 MAX_WAIT_SECONDS: Final = 60
 MAX_DIGESTS_PER_CALL: Final = 64
 

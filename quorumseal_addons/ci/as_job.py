@@ -19,7 +19,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.system.http_client import HttpClient, HttpRequestError, parse_http_url
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.grpc_client import start_for_job
-from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
+from quorumseal.wire.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal_addons.ci.oidc_token import MAX_FETCH_SECONDS, JobRequestParams
 
 _MAX_TOKEN_BYTES: Final = 7000
@@ -48,9 +48,9 @@ def request_as_job(
     )
     if address is not None:
         listed = [canonical_json(subject.to_json()) for subject in artifacts]
-        message = StartForJobRequest(artifacts=listed, evidence=evidence)
+        message = RequestReleaseForJobRequest(artifacts=listed, evidence=evidence)
         if download is not None:
-            message.download = download
+            message.download_url = download
         _send(address, params, message, uploads)
     screen = Screen(sys.stdout)
     if as_json:
@@ -63,7 +63,7 @@ def request_as_job(
 
 
 def _send(
-    address: str, params: JobRequestParams, message: StartForJobRequest, uploads: Mapping[bytes, str]
+    address: str, params: JobRequestParams, message: RequestReleaseForJobRequest, uploads: Mapping[bytes, str]
 ) -> None:
     if not (parts := re.fullmatch("([^/]+)(?:/([0-9a-f]{32}))?", address)):
         reason = "--as-job takes HOST:PORT or HOST:PORT/FINGERPRINT"

@@ -53,7 +53,7 @@ from quorumseal.rules.statement_notes import (
 from quorumseal.system.request_deadlines import plan_times
 from quorumseal.system.settings import reading_settings
 from quorumseal.wire.protobuf_conversion import at_most, read_object
-from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest
+from quorumseal.wire.v1.coordinator_pb2 import RequestReleaseForJobRequest
 from quorumseal_addons.ci.job_request_checks import check_job
 from quorumseal_addons.ci.oidc_token import (
     IssuerKeys,
@@ -193,7 +193,7 @@ class OidcAdmission:
         token: bytes,
         keys: IssuerKeys,
         state: LogState,
-        sent: StartForJobRequest,
+        sent: RequestReleaseForJobRequest,
     ) -> str | None:
         require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
         files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
@@ -202,7 +202,7 @@ class OidcAdmission:
             version=release[1],
             artifacts=tuple(read_object(data, Subject) for data in at_most(MAX_ARTIFACTS, sent.artifacts)),
             evidence={name: digest_of(data) for name, data in files.items()},
-            download=sent.download or None,
+            download=sent.download_url or None,
         )
         with self._submit_lock:
             at = self._host.now()

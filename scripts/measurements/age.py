@@ -8,7 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -109,7 +109,9 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
 
     async def read(channel: grpc.aio.Channel, start: int, wait: float) -> wire.ReadLogResponse:
         token = AuthToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
-        sent_request = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait).SerializeToString()
+        sent_request = wire.ReadLogRequest(
+            origin=origin, start_index=start, max_wait=timedelta(seconds=wait)
+        ).SerializeToString()
         call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/ReadLog")
         return wire.ReadLogResponse.FromString(
             await call(sent_request, metadata=((AUTH_HEADER, str(token)),))
@@ -120,7 +122,7 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
             async with connecting:
                 page = await read(channel, _INDEX_PAST_END, 0)
             while True:
-                page = await read(channel, page.start + len(page.entries), MAX_WAIT_SECONDS)
+                page = await read(channel, page.start_index + len(page.entries), MAX_WAIT_SECONDS)
                 if page.entries:
                     woken.add(number)
 

@@ -61,7 +61,10 @@ class Entrance:
 
     def send(self, token: bytes, release: str = "widget@1.0", **changed: Any) -> None:
         usual = {"artifacts": [canonical_json(subject().to_json())], "evidence": {"junit.xml": REPORT}}
-        header, message = f"Job {release} {token.decode()}", wire.StartForJobRequest(**usual | changed)
+        header, message = (
+            f"Job {release} {token.decode()}",
+            wire.RequestReleaseForJobRequest(**usual | changed),
+        )
         start_for_job(self.served.address, certificate_fingerprint(TLS.certificate), header, message)
 
     def cases(self) -> list[CeremonyState]:
@@ -121,7 +124,7 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
     [
         ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
         ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),
-        ({}, {"download": "https://elsewhere.example"}, "aud"),
+        ({}, {"download_url": "https://elsewhere.example"}, "aud"),
         ({}, {"release": "widget@1.1"}, "ref"),
         ({}, {"release": "gadget@1.0"}, "product"),
         ({"repository_id": "1"}, {}, "repository_id"),
@@ -147,9 +150,9 @@ def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
 def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
     header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
     others = {method.name for method in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
-    for method in others - {"StartForJob"}:
+    for method in others - {"RequestReleaseForJob"}:
         assert error_of(call_raw_rpc, entrance.served, method, b"", header).code == "caller.token", method
-    assert error_of(call_raw_rpc, entrance.served, "StartForJob", b"").code == "caller.token"
+    assert error_of(call_raw_rpc, entrance.served, "RequestReleaseForJob", b"").code == "caller.token"
 
 
 def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:
@@ -159,11 +162,11 @@ def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> No
         over.wait()
         yield from ()
 
-    call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/StartForJob")
+    call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/RequestReleaseForJob")
     with pytest.raises(grpc.RpcError) as raised:
         call(never(), 30, (("authorization", f"Job widget@1.0 {forged.decode()}"),))
     over.set()
-    assert raised.value.details() == "job.token"
+    assert (raised.value.details() or "").startswith("job.token: ")
 
 
 def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
@@ -244,37 +247,42 @@ def test_a_job_cannot_request_a_release_that_lacks_a_targets_file(entrance: Entr
     assert (error_of(entrance.send, entrance.mint()).code, entrance.cases()) == ("request.target_files", [])
 
 
-def ask_for_ticket(entrance: Entrance, token: bytes) -> wire.StartForJobResponse:
+def ask_for_ticket(entrance: Entrance, token: bytes) -> wire.RequestReleaseForJobResponse:
     artifacts = [canonical_json(subject().to_json())]
-    message = wire.StartForJobRequest(artifacts=artifacts, evidence={"junit.xml": REPORT})
+    message = wire.RequestReleaseForJobRequest(artifacts=artifacts, evidence={"junit.xml": REPORT})
     header = ((AUTH_HEADER, f"Job widget@1.0 {token.decode()}"),)
-    answer = call_raw_rpc(entrance.served, "StartForJob", message.SerializeToString(), header)
-    return wire.StartForJobResponse.FromString(answer)
+    answer = call_raw_rpc(entrance.served, "RequestReleaseForJob", message.SerializeToString(), header)
+    return wire.RequestReleaseForJobResponse.FromString(answer)
 
 
 def test_a_token_that_is_in_the_log_gets_no_upload_ticket(entrance: Entrance) -> None:
     first, second = entrance.mint(jti="first"), entrance.mint(jti="second")
-    assert ask_for_ticket(entrance, first).ticket
-    assert ask_for_ticket(entrance, first) == wire.StartForJobResponse()
+    assert ask_for_ticket(entrance, first).upload_token
+    assert ask_for_ticket(entrance, first) == wire.RequestReleaseForJobResponse()
     entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
-    assert ask_for_ticket(entrance, second).ticket
-    assert [ask_for_ticket(entrance, token).ticket for token in (first, second)] == ["", ""]
+    assert ask_for_ticket(entrance, second).upload_token
+    assert [ask_for_ticket(entrance, token).upload_token for token in (first, second)] == ["", ""]
     rerun = ask_for_ticket(entrance, entrance.mint(jti="third"))
-    assert rerun.ticket
-    assert rerun.request == entrance.cases()[1].request.digest
+    assert rerun.upload_token
+    assert rerun.request_digest == entrance.cases()[1].request.digest
 
 
 def test_a_ticket_can_only_upload_the_files_of_its_own_request(entrance: Entrance) -> None:
     served, issued = entrance.served, ask_for_ticket(entrance, entrance.mint())
-    ticket = ((AUTH_HEADER, issued.ticket),)
+    ticket = ((AUTH_HEADER, issued.upload_token),)
 
     def put(request: str, content: bytes, header: tuple[tuple[str, str]] = ticket) -> None:
         digest, size = sha256(content).digest(), len(content)
-        message = wire.PutArtifactRequest(request=request, sha256=digest, size=size, data=content)
+        message = wire.PutArtifactRequest(
+            request_digest=request, digest=f"sha256:{digest.hex()}", size=size, data=content
+        )
         call_raw_rpc(served, "PutArtifact", message.SerializeToString(), header)
 
-    assert error_of(put, issued.request, GOOD, ((AUTH_HEADER, f"{issued.ticket}x"),)).code == "caller.token"
-    put(issued.request, GOOD)
+    assert (
+        error_of(put, issued.request_digest, GOOD, ((AUTH_HEADER, f"{issued.upload_token}x"),)).code
+        == "caller.token"
+    )
+    put(issued.request_digest, GOOD)
     assert served.link("alice").get_artifact(sha256(GOOD).digest(), 0).data == GOOD
     other = served.submit_request("2.0")
     assert error_of(put, other.digest, b"2.0").code == "storage.not_allowed"

@@ -63,7 +63,7 @@ def test_a_record_has_the_promised_fields() -> None:
 
 def test_the_calls_are_those_of_the_service() -> None:
     methods = wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
-    assert names_in_row("calls") == [method.name for method in methods]
+    assert [*names_in_row("calls"), "CallAddOn"] == [method.name for method in methods]
 
 
 def test_the_function_takes_returns_and_raises_what_is_promised() -> None:

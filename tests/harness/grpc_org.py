@@ -198,7 +198,7 @@ def call_raw_rpc(
         answer: bytes = call(message, 30, token_of("dan") if token is None else token)
     except grpc.RpcError as error:
         trailers: Any = error.trailing_metadata()
-        code = wire.Refusal.FromString(dict(trailers).get(ERROR_TRAILER, b"")).code
+        code = (error.details() or "").partition(":")[0] if ERROR_TRAILER in dict(trailers) else ""
         raise QuorumsealError(code, status=error.code().name) from None
     return answer
 

@@ -4,6 +4,7 @@
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -36,44 +37,48 @@ def without_log(tmp_path: Path) -> Iterator[GrpcOrg]:
 def wait_for_log(served: GrpcOrg) -> bytes:
     state = served.state
     return wire.ReadLogRequest(
-        origin=state.policy.log.origin, start=state.size, wait_seconds=MAX_WAIT_SECONDS
+        origin=state.policy.log.origin, start_index=state.size, max_wait=timedelta(seconds=MAX_WAIT_SECONDS)
     ).SerializeToString()
 
 
 def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
-    message = wire.StartRequest(statement=statement).SerializeToString()
-    assert error_of(call_raw_rpc, served, "Start", message).code == "limit.size"
+    message = wire.SubmitStatementRequest(statement=statement).SerializeToString()
+    assert error_of(call_raw_rpc, served, "SubmitStatement", message).code == "limit.size"
     assert not served.state.open_ceremonies
 
 
 def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
-    message = wire.GetPublishedRequest(request="\0").SerializeToString()
-    assert error_of(call_raw_rpc, served, "GetPublished", message).code == "format.malformed"
+    message = wire.GetBundleRequest(request_digest="\0").SerializeToString()
+    assert error_of(call_raw_rpc, served, "GetBundle", message).code == "format.malformed"
 
 
-@pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, float("nan")])
+@pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, -0.5])
 def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
     served: GrpcOrg, seconds: float
 ) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
-    message = wire.CallAddOnRequest(add_on="echo", wait_seconds=seconds).SerializeToString()
+    message = wire.CallAddOnRequest(add_on="echo", max_wait=timedelta(seconds=seconds)).SerializeToString()
     assert error_of(call_raw_rpc, served, "CallAddOn", message).code == "message.malformed"
     handler.assert_not_called()
 
 
 def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> None:
-    call: Any = served.channel().stream_unary(f"/{SERVICE}/Decide")
-    assert call.future(iter(()), metadata=token_of("dan")).details() == "message.malformed"
+    call: Any = served.channel().stream_unary(f"/{SERVICE}/SubmitStatement")
+    assert call.future(iter(()), metadata=token_of("dan")).details().startswith("message.malformed: ")
 
 
-@pytest.mark.parametrize(("method", "code"), [("Start", "coordinator.not_founded"), ("Cosign", "log.proof")])
+@pytest.mark.parametrize(
+    ("method", "code"), [("SubmitStatement", "coordinator.not_founded"), ("SubmitCosignature", "log.proof")]
+)
 def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, method: str, code: str) -> None:
     invitation, org = without_log.invite("dan"), InMemoryOrg()
     without_log.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
     messages = {
-        "Start": wire.StartRequest(statement=write_envelope(sign(org.draft("dan"), "dan"))),
-        "Cosign": wire.CosignRequest(note=org.cosignature("alice")),
+        "SubmitStatement": wire.SubmitStatementRequest(
+            statement=write_envelope(sign(org.draft("dan"), "dan"))
+        ),
+        "SubmitCosignature": wire.SubmitCosignatureRequest(checkpoint=org.cosignature("alice")),
     }
     assert error_of(call_raw_rpc, without_log, method, messages[method].SerializeToString()).code == code
     assert without_log.writer.head is None
@@ -81,7 +86,7 @@ def test_a_founder_can_log_nothing_before_the_founding(without_log: GrpcOrg, met
 
 def test_no_job_is_admitted_before_the_founding(without_log: GrpcOrg) -> None:
     admit = without_log.job_admission = AsyncMock()
-    assert error_of(call_raw_rpc, without_log, "StartForJob", b"").code == "job.closed"
+    assert error_of(call_raw_rpc, without_log, "RequestReleaseForJob", b"").code == "job.closed"
     admit.assert_not_called()
 
 
@@ -90,7 +95,7 @@ def test_a_job_whose_version_is_too_old_is_not_admitted(
 ) -> None:
     admit = served.job_admission = AsyncMock()
     monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
-    assert error_of(call_raw_rpc, served, "StartForJob", b"").code == "caller.version"
+    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"").code == "caller.version"
     admit.assert_not_called()
 
 
@@ -123,7 +128,7 @@ def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
     served: GrpcOrg, method: str
 ) -> None:
     served.handlers["silent"] = lambda _: Future()
-    wait_for_add_on = wire.CallAddOnRequest(add_on="silent", wait_seconds=MAX_WAIT_SECONDS)
+    wait_for_add_on = wire.CallAddOnRequest(add_on="silent", max_wait=timedelta(seconds=MAX_WAIT_SECONDS))
     message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
     with ThreadPoolExecutor() as pool:
         answer = pool.submit(call_raw_rpc, served, method, message)
@@ -150,6 +155,6 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
 def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(error: Exception) -> None:
     """If the handler returned normally, gRPC would send the status OK."""
     context = Mock(abort=AsyncMock(side_effect=TimeoutError))
-    serve = CallDispatcher(Mock(), Limits())._serve("Decide", context, AsyncMock(side_effect=error))
+    serve = CallDispatcher(Mock(), Limits())._serve("SubmitStatement", context, AsyncMock(side_effect=error))
     with pytest.raises(asyncio.CancelledError):
         asyncio.run(serve)

@@ -16,13 +16,15 @@ from tests.kernel.results import OK, answer
 @pytest.mark.slow
 def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
     codes = {method: error_of(call_raw_rpc, served, method, b"", ()).code for method in METHODS}
-    assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
+    assert codes == dict.fromkeys(METHODS, "caller.token") | {"RequestReleaseForJob": "job.closed"}
     token = ((AUTH_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
-    others = [method for method in METHODS if method not in ("GetInvitation", "Enroll", "StartForJob")]
+    others = [
+        method for method in METHODS if method not in ("GetInvitation", "Enroll", "RequestReleaseForJob")
+    ]
     assert {error_of(call_raw_rpc, served, other, b"", token).code for other in others} == {
         "caller.not_allowed"
     }
-    assert error_of(call_raw_rpc, served, "StartForJob", b"", token).code == "job.closed"
+    assert error_of(call_raw_rpc, served, "RequestReleaseForJob", b"", token).code == "job.closed"
 
 
 def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
@@ -71,7 +73,7 @@ def test_strangers_are_counted_by_their_address_or_their_households_network(peer
 
 
 @pytest.mark.parametrize(
-    ("name", "allowed"), [("carol", {"ReadLog", "GetProposals", "PutProposal"}), ("dan", set())]
+    ("name", "allowed"), [("carol", {"ReadLog", "GetPendingChanges", "SubmitProposal"}), ("dan", set())]
 )
 def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
     served: GrpcOrg, name: str, allowed: set[str]

@@ -7,6 +7,7 @@ import socket
 import ssl
 import threading
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -34,7 +35,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         over.wait()
         yield from ()
 
-    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/Decide") for _ in range(number)]
+    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/SubmitStatement") for _ in range(number)]
     return [call.future(nothing(), metadata=token) for call in calls]
 
 
@@ -42,20 +43,24 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
 @pytest.mark.parametrize(
     ("method", "message", "code"),
     [
-        ("Start", b"\xff", "message.malformed"),
+        ("SubmitStatement", b"\xff", "message.malformed"),
         ("GetPolicy", b"\x78\x01", "message.unknown_field"),
-        ("Start", b"", "format.malformed"),
-        ("Cosign", wire.CosignRequest(note=bytes(9000)), "limit.size"),
-        ("GetRecord", wire.GetRecordRequest(product="x" * (1 << 20)), "limit.size"),
-        ("GetRecord", wire.GetRecordRequest(product="\0"), "release.unknown"),
-        ("ListRecords", wire.ListRecordsRequest(page_token="9" * 30), "message.malformed"),
-        ("ListRecords", wire.ListRecordsRequest(page_token="²"), "message.malformed"),
-        ("ReadLog", wire.ReadLogRequest(wait_seconds=61), "message.malformed"),
-        ("ReadLog", wire.ReadLogRequest(wait_seconds=float("nan")), "message.malformed"),
-        ("GetAttachment", wire.GetAttachmentRequest(digests=["\0"]), "format.malformed"),
-        ("GetAttachment", wire.GetAttachmentRequest(digests=["sha256:" + 64 * "0"] * 65), "format.malformed"),
+        ("SubmitStatement", b"", "format.malformed"),
+        ("SubmitCosignature", wire.SubmitCosignatureRequest(checkpoint=bytes(9000)), "limit.size"),
+        ("GetRelease", wire.GetReleaseRequest(product="x" * (1 << 20)), "limit.size"),
+        ("GetRelease", wire.GetReleaseRequest(product="\0"), "release.unknown"),
+        ("ListReleases", wire.ListReleasesRequest(page_token="9" * 30), "message.malformed"),
+        ("ListReleases", wire.ListReleasesRequest(page_token="²"), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=61)), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=-0.5)), "message.malformed"),
+        ("BatchGetAttachments", wire.BatchGetAttachmentsRequest(digests=["\0"]), "format.malformed"),
+        (
+            "BatchGetAttachments",
+            wire.BatchGetAttachmentsRequest(digests=["sha256:" + 64 * "0"] * 65),
+            "format.malformed",
+        ),
         ("GetInvitation", b"", "invitation.unknown"),
-        ("PutProposal", wire.PutProposalRequest(proposal=b"[" * 100_000), "format.malformed"),
+        ("SubmitProposal", wire.SubmitProposalRequest(proposal=b"[" * 100_000), "format.malformed"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -66,8 +71,8 @@ def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: A
 
 @pytest.mark.slow
 def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg) -> None:
-    padded = wire.StartRequest(attachments=[bytes(MAX_MESSAGE_BYTES)]).SerializeToString()
-    call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
+    padded = wire.SubmitStatementRequest(attachments=[bytes(MAX_MESSAGE_BYTES)]).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/SubmitStatement")
     assert call.future(padded, 30, token_of("dan")).code() is grpc.StatusCode.RESOURCE_EXHAUSTED
     swelling = call.future(padded[:-100], 30, token_of("dan"), compression=grpc.Compression.Gzip)
     assert swelling.code() is grpc.StatusCode.UNIMPLEMENTED
@@ -76,7 +81,9 @@ def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg
 @pytest.mark.slow
 def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served: GrpcOrg) -> None:
     chance, size = random.Random(1), served.state.size
-    whole = wire.StartRequest(statement=write_envelope(sign(served.draft(), "rita"))).SerializeToString()
+    whole = wire.SubmitStatementRequest(
+        statement=write_envelope(sign(served.draft(), "rita"))
+    ).SerializeToString()
     for method in METHODS * 8:
         damaged = bytearray(whole)
         damaged[chance.randrange(len(whole))] ^= chance.randrange(1, 256)
@@ -94,8 +101,8 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
     error_of(
         call_raw_rpc,
         served,
-        "GetAttachment",
-        wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString(),
+        "BatchGetAttachments",
+        wire.BatchGetAttachmentsRequest(digests=["hunter2"]).SerializeToString(),
     )
     error_of(served.link("mallory").get_pending)
     assert [record.getMessage() for record in caplog.records] == ["Rejected an RPC."]
@@ -121,7 +128,7 @@ def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path:
 def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
     with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
         (silent,) = open_silent_calls(served, 1, token_of("dan"))
-        assert silent.details() == "coordinator.busy"
+        assert silent.details().startswith("coordinator.busy: ")
 
 
 @pytest.mark.slow
@@ -143,8 +150,10 @@ def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: p
         served.link("rita").submit(sign(draft, "rita"), [file])
         reading = served.storage.reading
         monkeypatch.setattr(served.storage, "reading", lambda *size: (made.extend(size), reading(*size))[1])  # type: ignore[func-returns-value]
-        asked = wire.GetAttachmentRequest(digests=[file.digest], with_large=True).SerializeToString()
-        call: Any = served.channel(("grpc.http2.bdp_probe", 0)).unary_stream(f"/{SERVICE}/GetAttachment")
+        asked = wire.BatchGetAttachmentsRequest(digests=[file.digest], allow_large=True).SerializeToString()
+        call: Any = served.channel(("grpc.http2.bdp_probe", 0)).unary_stream(
+            f"/{SERVICE}/BatchGetAttachments"
+        )
         sloths = [call(asked, metadata=token_of("dan")) for _ in range(8)]
         eventually(lambda: served.api.calls_in_progress == len(sloths) and len(made) >= 4)
         assert served.link("bob").get_attachments([file.digest])
@@ -160,8 +169,10 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
     served.callback(is_free.set)
     served.writer.run(lambda _: is_free.wait())
     monkeypatch.setattr(served.writer, "run", queued := Mock(wraps=served.writer.run))
-    asked = wire.StartRequest(statement=write_envelope(sign(served.draft(), "rita"))).SerializeToString()
-    call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
+    asked = wire.SubmitStatementRequest(
+        statement=write_envelope(sign(served.draft(), "rita"))
+    ).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/SubmitStatement")
     for _ in range(12):
         assert call.future(asked, 0.05, token_of("dan")).code() is grpc.StatusCode.DEADLINE_EXCEEDED
     eventually(lambda: served.api.calls_in_progress == 0)

@@ -20,18 +20,20 @@ def shape_of_value(kind: Any) -> object:
 
 
 def shape_of_message(kind: Descriptor | None) -> object:
-    return kind and {field.name: shape_of_message(field.message_type) for field in kind.fields}
+    if kind is None or kind.full_name == "google.protobuf.Timestamp":
+        return None
+    return {field.name: shape_of_message(field.message_type) for field in kind.fields}
 
 
 def test_the_message_has_the_fields_that_json_prints() -> None:
-    assert shape_of_message(wire.Record.DESCRIPTOR) == shape_of_value(ReleaseRecord)
+    assert shape_of_message(wire.ReleaseRecord.DESCRIPTOR) == shape_of_value(ReleaseRecord)
 
 
 def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> None:
-    asked = wire.GetRecordRequest(product="widget", version="1.0").SerializeToString()
-    assert error_of(call_raw_rpc, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
+    asked = wire.GetReleaseRequest(product="widget", version="1.0").SerializeToString()
+    assert error_of(call_raw_rpc, served, "GetRelease", asked).facts == {"status": "NOT_FOUND"}
     served.approve(served.submit_request(), "alice")
-    record = wire.GetRecordResponse.FromString(call_raw_rpc(served, "GetRecord", asked)).record
+    record = wire.GetReleaseResponse.FromString(call_raw_rpc(served, "GetRelease", asked)).release
     seats = [
         ([one.signer for one in role.approvals], [*role.pending_approvers])
         for role in record.requests[0].roles
@@ -44,8 +46,8 @@ def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> No
         served.submit_request(version)
     pages, token = list[list[str]](), ""
     while not pages or token:
-        asked = wire.ListRecordsRequest(page_size=2, page_token=token).SerializeToString()
-        answer = wire.ListRecordsResponse.FromString(call_raw_rpc(served, "ListRecords", asked))
-        pages.append([record.version for record in answer.records])
+        asked = wire.ListReleasesRequest(page_size=2, page_token=token).SerializeToString()
+        answer = wire.ListReleasesResponse.FromString(call_raw_rpc(served, "ListReleases", asked))
+        pages.append([record.version for record in answer.releases])
         token = answer.next_page_token
     assert pages == [["3", "2"], ["1"]]

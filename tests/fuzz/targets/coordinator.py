@@ -183,8 +183,8 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
     async def ignore(*_: object) -> None:
         """Nobody waits for news."""
 
-    async def abort(_: object, code: str, __: object) -> None:
-        raise QuorumsealError(code)
+    async def abort(_: object, message: str, __: object) -> None:
+        raise QuorumsealError(message.partition(":")[0])
 
     ThresholdKeyManager(site.host)
     admission, limits = OidcAdmission(site.host, secret("ci")), Limits(auth_failure_seconds=0)
@@ -207,7 +207,7 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
         ),
         patch.object(JobRequestParams, "audience", "any"),  # the job's token is good for whatever it asks
     ):
-        await (handler.stream_stream or handler.stream_unary)(None, context)
+        await handler.stream_stream(None, context)
 
 
 def read_call(data: bytes) -> bool:
@@ -235,7 +235,7 @@ def read_call(data: bytes) -> bool:
         site.end_input(may_change=code in ("", "log.rewound"))  # a proof that entries were lost is kept
     assert not code.startswith("coordinator."), code
     is_invited = who == "erin" and method in ("GetInvitation", "Enroll")
-    is_job = method == "StartForJob" and who == "Job widget@3.0 <token>"
+    is_job = method == "RequestReleaseForJob" and who == "Job widget@3.0 <token>"
     check_honest(code or who == "alice" or is_invited or is_job, who)
     return not code
 
@@ -251,25 +251,28 @@ def calls() -> Iterator[bytes]:
         b'\n<e0 %b>\n{"policy_payload":"<b0>","policy_signatures":<s1>,"root_signatures":[],"inherited":[]}'
         b'\n{"proposal":"<b2>"}'
     )
-    add_on = b'%b\n{"add_on":"%b","message":"<b0>","wait_seconds":1}'
+    add_on = b'%b\n{"add_on":"%b","message":"<b0>","max_wait":"1s"}'
     for method, draft in (
-        ("Start", write_payload(asked) + b'\n{"statement":<e0 rita>,"attachments":["%b"]}' % attached),
         (
-            "StartForJob",
-            canonical_json(subject().to_json())
-            + b'\n{"artifacts":["<b0>"],"evidence":{"a":"YQ=="},"download":"https://acme.example/"}',
+            "SubmitStatement",
+            write_payload(asked) + b'\n{"statement":<e0 rita>,"attachments":["%b"]}' % attached,
         ),
-        ("Decide", approval("carol", _OPEN, _NOW, ROLES).payload + b'\n{"statement":<e0 carol>}'),
-        ("Declare", write_payload(block) + b'\n{"statement":<e0 rita>}'),
-        ("GetRecord", b'{"product":"widget","version":"2.0"}'),
-        ("ListRecords", b'{"product":"widget","page_size":1,"page_token":"99"}'),
-        ("GetPublished", b'{"request":"%b"}' % _RELEASED.digest.encode()),
-        ("ReadLog", b'{"origin":"log.acme.example/1","start":1,"wait_seconds":1}'),
-        ("Cosign", b'{"note":"%b"}' % b64encode(_ORG.cosignature("bob"))),
-        ("GetAttachment", b'{"digests":["%b"],"with_large":true}' % reason["reason"].encode()),
+        (
+            "RequestReleaseForJob",
+            canonical_json(subject().to_json())
+            + b'\n{"artifacts":["<b0>"],"evidence":{"a":"YQ=="},"download_url":"https://acme.example/"}',
+        ),
+        ("SubmitStatement", approval("carol", _OPEN, _NOW, ROLES).payload + b'\n{"statement":<e0 carol>}'),
+        ("SubmitStatement", write_payload(block) + b'\n{"statement":<e0 rita>}'),
+        ("GetRelease", b'{"product":"widget","version":"2.0"}'),
+        ("ListReleases", b'{"product":"widget","page_size":1,"page_token":"99"}'),
+        ("GetBundle", b'{"request_digest":"%b"}' % _RELEASED.digest.encode()),
+        ("ReadLog", b'{"origin":"log.acme.example/1","start_index":1,"max_wait":"1s"}'),
+        ("SubmitCosignature", b'{"checkpoint":"%b"}' % b64encode(_ORG.cosignature("bob"))),
+        ("BatchGetAttachments", b'{"digests":["%b"],"allow_large":true}' % reason["reason"].encode()),
         ("GetPolicy", b"{}"),
-        *(("PutProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
-        ("GetProposals", b"{}"),
+        *(("SubmitProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
+        ("GetPendingChanges", b"{}"),
         ("GetInvitation", b"{}"),
         (
             "Enroll",
@@ -278,7 +281,7 @@ def calls() -> Iterator[bytes]:
         ("CallAddOn", add_on % (b'{"answer":{"wrong_dealers":[]}}', b"key-shares")),
         ("CallAddOn", add_on % (b'{"names":["alice","bob"],"needed":2}', b"new-key-shares")),
     ):
-        who = {"StartForJob": b"Job widget@3.0 <token>", "GetInvitation": b"erin", "Enroll": b"erin"}
+        who = {"RequestReleaseForJob": b"Job widget@3.0 <token>", "GetInvitation": b"erin", "Enroll": b"erin"}
         head = b"%c%b\n" % ([*_METHODS].index(method), who.get(method, b"alice"))
         yield from (head + draft, head + _write_call(method, draft))
 

@@ -202,10 +202,10 @@ def _page(start: int, end: int, checkpoint: str, *, is_last: bool = True, of: st
     first = _FIRST_END[0] if checkpoint == "new" else 0
     page: Any = {
         "origin": f"log.acme.example/{2 if first else 1}",
-        "start": start - first,
+        "start_index": start - first,
         "entries": [f"<{of}{index}>" for index in range(start, end)],
         "checkpoint": checkpoint and f"<{checkpoint}>",
-        "is_last": is_last,
+        "is_last_page": is_last,
     }
     return canonical_json(page)
 
@@ -215,7 +215,7 @@ def answers() -> Iterator[bytes]:
     signed = (sign_payload(_ENROLLS, secret(f"erin{by}")) for by in ("", "/witness", "/invitation"))
     joins = canonical_json(MessageToDict(write_envelope(join_envelopes(signed))))
     proposal = canonical_json({**_PROPOSED.to_json(), "policy_payload": "<0>"})
-    pending = b'%b\n%b\n{"proposals":["<1>"],"enrollments":[%b],"invited":["zoe"]}'
+    pending = b'%b\n%b\n{"proposals":["<1>"],"enrollments":[%b],"invited_names":["zoe"]}'
     first = first_proposal()
     assert first.root_payload is not None
     founds = b"%b\n%b\n%b" % (
@@ -224,26 +224,26 @@ def answers() -> Iterator[bytes]:
         canonical_json({**first.to_json(), "root_payload": "<0>", "policy_payload": "<1>"}),
     )
     published = (
-        b'{"bundle_name":"a","bundle":"<bundle>","status":"<status>","places":["a"],'
-        b'"beside":{"signatures/a":"YQ==","signatures/b/c":""},"undelivered":{"images":"a"}}'
+        b'{"bundle_name":"a","bundle":"<bundle>","status_file":"<status>","published_locations":["a"],'
+        b'"sidecar_files":{"signatures/a":"YQ==","signatures/b/c":""},"pending_add_ons":{"images":"a"}}'
     )
-    deferring = b'{"attachments":["YQ=="],"deferred":["%b"]}' % digest_of(b"b").encode()
+    deferring = b'{"attachments":["YQ=="],"deferred_digests":["%b"]}' % digest_of(b"b").encode()
     log = "ReadLog"
     for chosen, *said in (
         (0, (log, _page(0, 1, "", is_last=False)), (log, _page(1, size, "now"))),
         (1, (log, _page(size, size, "now"))),
         (1, (log, _page(size - 1, end, "end", is_last=False)), (log, _page(end, len(_LOG), "new"))),
         (1, (log, _page(1, _FORK.state.size, "fork", of="fork"))),
-        (2, ("GetPublished", published), (log, _page(size, size, "now"))),
-        (3, ("GetProposals", pending % (_PROPOSED.policy_payload, proposal, joins))),
-        (4, ("GetAttachment", deferring), ("GetAttachment", b'{"attachments":["Yg=="]}')),
+        (2, ("GetBundle", published), (log, _page(size, size, "now"))),
+        (3, ("GetPendingChanges", pending % (_PROPOSED.policy_payload, proposal, joins))),
+        (4, ("BatchGetAttachments", deferring), ("BatchGetAttachments", b'{"attachments":["Yg=="]}')),
         (
             5,
             ("GetInvitation", b'{"needs_signing_key":true}'),
             ("CallAddOn", b'{"message":"YQ=="}'),
-            ("Cosign", b"{}"),
+            ("SubmitCosignature", b"{}"),
         ),
-        (6, ("GetProposals", founds + b'\n{"proposals":["<2>"]}')),
+        (6, ("GetPendingChanges", founds + b'\n{"proposals":["<2>"]}')),
     ):
         yield b"%c%b" % (chosen, _NEXT.join(draft for _, draft in said))
         yield b"%c%b" % (chosen, _NEXT.join(_write_answer(*response) for response in said))

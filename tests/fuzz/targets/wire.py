@@ -100,7 +100,9 @@ def read_message(data: bytes) -> None:
 
 def messages() -> Iterator[bytes]:
     yield write_error(
-        QuorumsealError("request.expired", expired=START, limit=3, signer="rita", names=("a", "b"))
+        QuorumsealError("request.expired", expired=START, limit=3, signer="rita", names=("a", "b")),
+        9,
+        "Expired",
     )
     yield write_envelope(_ENVELOPE).SerializeToString()
     yield write_findings(
