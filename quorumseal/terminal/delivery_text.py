@@ -39,7 +39,7 @@ def describe_delivery(delivery: DeliveryRecord) -> tuple[Severity, str]:
     """Return the severity of a delivery, and a clause such as ``publisher will deliver it``."""
     severity, _, text = _TEXTS[delivery.state]
     why = REASONS[delivery.reason][1] if delivery.reason else ""
-    text = text.format(signers=delivery.publisher, why=why, at=time_text(delivery.at))
+    text = text.format(who=delivery.publisher, why=why, at=time_text(delivery.at))
     if delivery.reason is DeliveryReason.WITNESS:
         text += " after a witness cosigns the log"
     return Severity.WARNING if delivery.reason is DeliveryReason.ATTEMPTS else severity, text
