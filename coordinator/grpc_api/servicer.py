@@ -31,6 +31,7 @@ from coordinator.writer.writer import Batch, Writer
 from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import fields
+from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.statements import Decision, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.parser_and_writer import canonical_json
@@ -62,6 +63,8 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 DEFAULT_PAGE_SIZE: Final = 20
 MAX_PAGE_SIZE: Final = 50
+MAX_OPEN_REQUESTS_PER_PAGE: Final = 10
+"""This many requests of the maximum size fit in gRPC's default message limit of 4 MiB."""
 MAX_ATTACHMENTS: Final = 64
 _QUOTA_EXEMPT_BYTES: Final = 64 << 10
 """Attachments up to this total size are exempt from the quota, so that the quota cannot prevent a veto."""
@@ -94,13 +97,10 @@ def list_records(
     transaction: Transaction, state: LogState, request: wire.ListReleasesRequest, *, at: datetime
 ) -> wire.ListReleasesResponse:
     """Return one page of release records, newest first. The page token is a log position."""
-    count, token = min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE), request.page_token
-    require(
-        not token or (token.isascii() and token.isdigit() and len(token) < 16),
-        "message.malformed",
-        field="page_token",
+    count, before = (
+        min(request.page_size or DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE),
+        _read_token(request.page_token),
     )
-    before = int(token) if token else None
     releases = newest_releases(transaction, count, product=request.product or None, before=before)
     return wire.ListReleasesResponse(
         releases=[
@@ -108,6 +108,25 @@ def list_records(
         ],
         next_page_token=str(releases[-1][0]) if len(releases) == count else "",
     )
+
+
+def list_open_requests(state: LogState, page_token: str) -> wire.ListOpenRequestsResponse:
+    """Return one page of signed requests that are open, oldest first. The page token is a log position."""
+    start = _read_token(page_token) or 0
+    openings = (ceremony.chain[0] for ceremony in state.open_ceremonies.values())
+    remaining = [stored for stored in openings if stored.position >= start]
+    page, later = remaining[:MAX_OPEN_REQUESTS_PER_PAGE], remaining[MAX_OPEN_REQUESTS_PER_PAGE:]
+    return wire.ListOpenRequestsResponse(
+        requests=[write_envelope(read_body(stored.entry, Envelope)) for stored in page],
+        next_page_token=str(later[0].position) if later else "",
+    )
+
+
+def _read_token(token: str) -> int | None:
+    """Return the log position in a page token, or None for the first page."""
+    is_number = token.isascii() and token.isdigit() and len(token) < 16
+    require(not token or is_number, "message.malformed", field="page_token")
+    return int(token) if token else None
 
 
 def take_statement(
@@ -169,6 +188,7 @@ class CoordinatorServicer:
             "RequestReleaseForJob": self._request_release_for_job,
             "GetRelease": self._get_release,
             "ListReleases": self._list_releases,
+            "ListOpenRequests": self._list_open_requests,
             "GetBundle": self._get_bundle,
             "ReadLog": self._read_log,
             "SubmitCosignature": self._submit_cosignature,
@@ -234,6 +254,11 @@ class CoordinatorServicer:
 
     async def _list_releases(self, request: wire.ListReleasesRequest, slot: ConcurrencySlot) -> Message:
         return await self._read(slot, partial(list_records, request=request, at=self._writer.clock.now()))
+
+    async def _list_open_requests(
+        self, request: wire.ListOpenRequestsRequest, slot: ConcurrencySlot
+    ) -> Message:
+        return await slot.in_thread(partial(list_open_requests, self._state(), request.page_token))
 
     async def _get_bundle(self, request: wire.GetBundleRequest, slot: ConcurrencySlot) -> Message:
         digest = check_digest(request.request_digest) if request.request_digest else None

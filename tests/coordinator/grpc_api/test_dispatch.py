@@ -50,6 +50,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
         ("GetRelease", wire.GetReleaseRequest(product="x" * (1 << 20)), "limit.size"),
         ("GetRelease", wire.GetReleaseRequest(product="\0"), "release.unknown"),
         ("ListReleases", wire.ListReleasesRequest(page_token="9" * 30), "message.malformed"),
+        ("ListOpenRequests", wire.ListOpenRequestsRequest(page_token="-1"), "message.malformed"),
         ("ListReleases", wire.ListReleasesRequest(page_token="²"), "message.malformed"),
         ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=61)), "message.malformed"),
         ("ReadLog", wire.ReadLogRequest(max_wait=timedelta(seconds=-0.5)), "message.malformed"),

@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 from typing import Any, get_args, get_type_hints
 
+import pytest
 from google.protobuf.descriptor import Descriptor
 
+from coordinator.grpc_api import servicer
 from quorumseal.frozen import Frozen, visible_field_names
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.release_record import ReleaseRecord
+from quorumseal.wire.protobuf_conversion import read_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.grpc_org import GrpcOrg, call_raw_rpc, error_of
+from tests.harness.keys import key
 
 
 def shape_of_value(kind: Any) -> object:
@@ -51,3 +56,24 @@ def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> No
         pages.append([record.version for record in answer.releases])
         token = answer.next_page_token
     assert pages == [["3", "2"], ["1"]]
+
+
+def test_open_requests_are_listed_with_their_signatures_and_none_is_skipped_when_another_ends(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def list_page(token: str) -> tuple[list[str], str]:
+        message = wire.ListOpenRequestsRequest(page_token=token).SerializeToString()
+        page = wire.ListOpenRequestsResponse.FromString(call_raw_rpc(served, "ListOpenRequests", message))
+        assert all(key("rita").has_signed(read_envelope(envelope)) for envelope in page.requests)
+        return [digest_of(envelope.payload) for envelope in page.requests], page.next_page_token
+
+    monkeypatch.setattr(servicer, "MAX_OPEN_REQUESTS_PER_PAGE", 2)
+    assert list_page("") == ([], "")
+    first, second, third = (served.submit_request(version) for version in "123")
+
+    digests, token = list_page("")
+    served.approve(first)
+
+    assert digests == [first.digest, second.digest]
+    assert list_page(token) == ([third.digest], "")
+    assert list_page("") == ([second.digest, third.digest], "")

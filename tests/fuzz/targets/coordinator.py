@@ -265,6 +265,7 @@ def calls() -> Iterator[bytes]:
         ("SubmitStatement", approval("carol", _OPEN, _NOW, ROLES).payload + b'\n{"statement":<e0 carol>}'),
         ("SubmitStatement", write_payload(block) + b'\n{"statement":<e0 rita>}'),
         ("GetRelease", b'{"product":"widget","version":"2.0"}'),
+        ("ListOpenRequests", b'{"page_token":"1"}'),
         ("ListReleases", b'{"product":"widget","page_size":1,"page_token":"99"}'),
         ("GetBundle", b'{"request_digest":"%b"}' % _RELEASED.digest.encode()),
         ("ReadLog", b'{"origin":"log.acme.example/1","start_index":1,"max_wait":"1s"}'),
