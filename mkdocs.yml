@@ -45,6 +45,7 @@ nav:
       - docs/manuals/phone.md
       - docs/manuals/agent.md
       - docs/manuals/shell.md
+      - docs/how-to/write-an-approver.md
   - Publish:
       - docs/how-to/publisher.md
       - docs/how-to/publish-pypi.md
@@ -89,6 +90,7 @@ nav:
       - docs/adr/README.md
   - Reference: # the other pages of docs/ follow by themselves
       - docs/reference/policy.md
+      - docs/reference/statements.md
       - docs/vocabulary.md
       - docs/specification.md
       - conformance/README.md
