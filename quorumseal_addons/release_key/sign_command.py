@@ -41,8 +41,9 @@ image, for example with jsign or rpmsign. In this mode, the caller cannot
 introduce a new root of trust or policy, and standard input and standard output
 are tar archives:
 
-  tar -c widget@1.0.quorumseal.json status.json -C dist . |
-    quorumseal release-key sign DIR --script ./sign | tar -x -C signed"""
+  COPYFILE_DISABLE=1 tar -cf - widget@1.0.quorumseal.json status.json \\
+    -C dist . | quorumseal release-key sign DIR --script ./sign |
+    tar -xf - -C signed"""
 
 _ERROR_REASONS: Final = {
     "root.not_pinned": "the release belongs to a different organization",

@@ -174,7 +174,8 @@ def test_a_child_that_reads_hostile_bytes_gets_no_login(
 ) -> None:
     (tmp_path / "spy.py").write_text("import os; print(os.environ)")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    for variable in "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET":
+    logins = "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET"
+    for variable in *logins, "SSH_AUTH_SOCK", "QUORUMSEAL_TOKEN", "ACTIONS_ID_TOKEN_REQUEST_TOKEN":
         monkeypatch.setenv(variable, TOKEN)
     seen = run_worker("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
     assert ("PYTHONPATH" in seen, TOKEN in seen) == (True, False)

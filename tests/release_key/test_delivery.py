@@ -2,6 +2,7 @@
 """Tests that a coordinator publishes only valid signatures, and only while the release is valid."""
 
 import json
+import os
 import threading
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
@@ -196,3 +197,17 @@ def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
     )
     assert says in str(error)
     assert str(error).isprintable()
+
+
+def test_a_process_group_that_macos_refuses_to_signal_does_not_hide_the_real_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def kill_like_macos(group: int, signal: int) -> None:
+        kill_group(group, signal)
+        raise PermissionError
+
+    request, kill_group = SignRequest(bundle=b"x", status=b"x"), os.killpg
+    flood = partial(signing_protocol.request_signatures, ["yes"], request)
+    usual = error_of(flood)
+    monkeypatch.setattr(os, "killpg", kill_like_macos)
+    assert str(error_of(flood)) == str(usual)

@@ -79,7 +79,7 @@ def unpacking(source: IO[bytes]) -> Iterator[ArchiveReader]:
 def invalid_archive_error(reason: str, code: str = "sign.archive") -> UserFacingError:
     """Return the error for an invalid input archive, with an example of how to create a valid archive."""
     next_step = "Send the bundle first, then status.json, and then all files of the release. For example:"
-    command = "tar -c PRODUCT@VERSION.quorumseal.json status.json -C dist ."
+    command = "COPYFILE_DISABLE=1 tar -cf - PRODUCT@VERSION.quorumseal.json status.json -C dist ."
     return UserFacingError(code, f"Nothing was signed: {reason}", next_step, command=command)
 
 
