@@ -4,21 +4,19 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
+from itertools import takewhile
 from typing import Final
 
 from coordinator.log.head import load_head
 from coordinator.membership.store import load_membership
 from coordinator.storage.storage import Storage
-from quorumseal.kernel.documents import read_payload
-from quorumseal.kernel.entries import read_body
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Request
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules import index_keys
 from quorumseal.rules.approval_renewal import find_interrupted
-from quorumseal.rules.ceremony_state import load_ceremony
+from quorumseal.rules.ceremony_state import approved_request, load_ceremony
 from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.log_store import LogHistory, find_backward
 from quorumseal.rules.policy_settings import PolicySettings, settings_of
 from quorumseal.rules.release_validity import Validity, validity_of
 
@@ -73,11 +71,10 @@ class ApprovedFiles:
     def find(self, state: LogState, history: LogHistory, *, at: datetime) -> set[bytes]:
         """Return the hashes of the approved files that must be kept at this time."""
         oldest = at - self._keep
-        for commit in history.find(index_keys.COMMITS, newest=max(1, state.size - self._position)):
-            if commit.position >= self._position and commit.entry.at > oldest:
-                logged = history.find(index_keys.statement(commit.entry.ceremony or ""))[0]
-                request = read_payload(read_body(logged.entry, Envelope).payload, Request)
-                self._approved_at |= dict.fromkeys(hashes_of(request), commit.entry.at)
+        commits = find_backward(history, index_keys.COMMITS, after=self._position - 1)
+        # Entries are in chronological order. If releases share a file, the newest approval must win.
+        for commit in reversed([*takewhile(lambda stored: stored.entry.at > oldest, commits)]):
+            self._approved_at |= dict.fromkeys(hashes_of(approved_request(history, commit)), commit.entry.at)
         self._position = state.size
         self._approved_at = {digest: time for digest, time in self._approved_at.items() if time > oldest}
         version = (state.witness_state.head, state.policy.digest, at.date())

@@ -10,7 +10,8 @@ and it can ask the agent to propose a policy change (``policy_proposals``).
 A *service* runs in a background thread of an agent or a coordinator, and also receives a host object. A
 coordinator's host offers more: services can follow the log (``log_subscribers``), answer RPCs from agents
 (``rpc``), and enroll passkeys (``passkey_host``). ``release_exporters`` builds on that to publish files for
-each valid release, and records its progress with ``export_progress``.
+each valid release, and records its progress with ``export_progress``. ``release_scans`` finds the releases
+that new log entries affect.
 
 A *worker* parses untrusted data, so it runs in a separate process that is not given the signing key
 (``child_process``). Workers inspect artifacts (``inspector_runner``), render diffs (``diff_display``), and

@@ -4,6 +4,7 @@
 from collections.abc import Callable
 from typing import Final
 
+from quorumseal.addon_api.release_scans import Scan
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
 
@@ -18,6 +19,8 @@ class DeliveryCursor(Document):
 
     position: int = 0
     due: tuple[str, ...] = ()
+    scans: tuple[Scan, ...] | None = None
+    """The releases that are not yet in ``due``."""
 
 
 class DeliveryRecord(Document):

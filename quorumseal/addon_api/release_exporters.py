@@ -8,7 +8,7 @@ add-ons share the logic in this module that withdraws their files.
 
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import TypeAlias
 
 from quorumseal.addon_api.export_progress import (
@@ -20,14 +20,18 @@ from quorumseal.addon_api.export_progress import (
 )
 from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import MAX_PAUSE_SECONDS, WAIT_SECONDS, SubscriberHost
+from quorumseal.addon_api.release_scans import (
+    MAX_BACKLOG_ITEMS,
+    MAX_PAGE_RELEASES,
+    Scan,
+    read_page,
+    scans_since,
+)
 from quorumseal.frozen import replace
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.rules import index_keys
-from quorumseal.rules.bundle_builder import witnessed_since
-from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies, load_ceremony
+from quorumseal.rules.ceremony_state import CeremonyState, find_ceremonies
 from quorumseal.rules.log_state import LogState
-from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_lookup import LoggedPolicy
 from quorumseal.rules.release_validity import Validity, validity_of
 
 Edition: TypeAlias = Callable[[LogState, CeremonyState], str]
@@ -69,17 +73,11 @@ class ReleaseExporter:
         """Queue the releases that new log entries affect, and process the queue for about one second."""
         stored_cursor = self._host.get_value(self._add_on, CURSOR_KEY)
         cursor = DeliveryCursor() if stored_cursor is None else read_file(stored_cursor, DeliveryCursor)
-        if self._host.entries(cursor.position, wait_seconds=wait_seconds):
-            with self._host.log() as (state, history):
-                affected = releases_affected_since(cursor.position, state, history)
-                touched = [ceremony_state.release for ceremony_state in affected]
-            for release in touched:
-                self._retries.pop(release, None)
-            cursor = DeliveryCursor(
-                position=state.size, due=tuple(dict.fromkeys([*touched[::-1], *cursor.due]))
-            )
-        elif not self._host.is_serving:
+        has_news = self._host.entries(cursor.position, wait_seconds=wait_seconds)
+        if not self._host.is_serving:
             return
+        if has_news or cursor.scans:
+            cursor = self._advance(cursor)
         # Return to the log soon, so that withdrawing a newly revoked release does not wait for a backlog.
         ends_at = time.monotonic() + WAIT_SECONDS
         finished = set()
@@ -91,6 +89,19 @@ class ReleaseExporter:
         cursor = replace(cursor, due=tuple(release for release in cursor.due if release not in finished))
         if (written := write_file(cursor)) != stored_cursor:
             self._host.put_value(self._add_on, CURSOR_KEY, written)
+
+    def _advance(self, cursor: DeliveryCursor) -> DeliveryCursor:
+        # Failing releases do not count as work, so a signing outage cannot stop a scan that withdraws files.
+        is_busy = len({*cursor.due} - self._retries.keys()) >= MAX_PAGE_RELEASES
+        with self._host.log() as (state, history):
+            new = [*scans_since(cursor.position, state, history)]
+            touched, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+        due = tuple(dict.fromkeys([*touched, *cursor.due]))
+        for release in (*touched, *due[MAX_BACKLOG_ITEMS:]):
+            self._retries.pop(release, None)
+        # The releases that do not fit are found again by a later scan of everything.
+        scans += (Scan(),) if due[MAX_BACKLOG_ITEMS:] else ()
+        return DeliveryCursor(position=state.size, due=due[:MAX_BACKLOG_ITEMS], scans=scans or None)
 
     def _attempt(self, release: str) -> bool:
         due, pause = self._retries.get(release, (0, WAIT_SECONDS))
@@ -133,21 +144,3 @@ class ReleaseExporter:
             self._host.put_beside(self._add_on, release, self._make(ceremony_state))
             store_delivered(self._host.put_value, self._add_on, release, replace(wanted, is_done=True))
         return Validity.HELD not in conditions
-
-
-def releases_affected_since(position: int, state: LogState, history: LogHistory) -> Iterator[CeremonyState]:
-    """Yield the releases whose validity may have been changed by the log entries from ``position`` onward."""
-    witnessed = witnessed_since(history, position)
-    yield from (ceremony_state for ceremony_state in witnessed if ceremony_state.request.action.releases)
-    max_count = max(state.size - position, 1)
-    newest = history.find(index_keys.revocations(), newest=max_count)
-    revocations = (stored for stored in newest if stored.position >= position)
-    products = {load_ceremony(history, stored.entry.ceremony or "").request.product for stored in revocations}
-    for product in products:  # A revocation applies to the same files in every version (V6).
-        yield from find_ceremonies(history, index_keys.released(product))
-    for before in history.find(index_keys.POLICIES, newest=1, before=position):
-        old, new = LoggedPolicy.of(before).policy, state.policy
-        has_other_keys = (old.revoked_keys, old.release_keys) != (new.revoked_keys, new.release_keys)
-        if has_other_keys or old.log.origin != new.log.origin:
-            cases = find_ceremonies(history, index_keys.COMMITS)
-            yield from (ceremony_state for ceremony_state in cases if ceremony_state.request.action.releases)

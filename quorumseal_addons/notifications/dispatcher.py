@@ -17,7 +17,13 @@ from typing import Final
 
 from quorumseal.addon_api.host_interfaces import reporting
 from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
-from quorumseal.addon_api.release_exporters import releases_affected_since
+from quorumseal.addon_api.release_scans import (
+    MAX_BACKLOG_ITEMS,
+    MAX_PAGE_RELEASES,
+    Scan,
+    read_page,
+    scans_since,
+)
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
 from quorumseal.governance.proposal_review import sponsors_of
@@ -66,6 +72,8 @@ class ChannelCursor(Document):
     position: int
     watched: tuple[str, ...]
     """The releases that may need more notifications, with the urgent releases first."""
+    scans: tuple[Scan, ...] | None = None
+    """The releases that are not yet in ``watched``."""
 
 
 class ChannelDispatcher:
@@ -91,7 +99,7 @@ class ChannelDispatcher:
         stored_value = self._load("route")
         cursor = None if stored_value is None else read_file(stored_value, ChannelCursor)
         entries = self._host.entries(cursor.position if cursor else 0, wait_seconds=wait_seconds)
-        if entries:
+        if entries or (cursor and cursor.scans and self._host.is_serving):
             cursor = self._create_cursor() if cursor is None else self._advance_cursor(cursor, entries)
         if cursor is None or not self._host.is_serving:
             return False
@@ -120,21 +128,32 @@ class ChannelDispatcher:
 
     def _advance_cursor(self, cursor: ChannelCursor, entries: Sequence[StoredEntry]) -> ChannelCursor:
         named = dict.fromkeys(stored.entry.ceremony for stored in entries if stored.entry.ceremony)
+        is_busy = (
+            len(cursor.watched) >= MAX_BACKLOG_ITEMS
+            or sum(map(self._is_due, cursor.watched)) >= MAX_PAGE_RELEASES
+        )
         with self._host.log() as (state, history):
             logged = [digest for digest in named if history.find(index_keys.ceremony(digest), newest=1)]
             ceremonies = [get_ceremony_state(digest, state, history) for digest in logged]
-            ceremonies += releases_affected_since(cursor.position, state, history)
-        self._next_check.pop(_POLICY, None)
-        return self._watching(replace(cursor, position=entries[-1].position + 1), ceremonies)
+            new = [*scans_since(cursor.position, state, history)] if entries else []
+            affected, scans = read_page(new, cursor.scans or (), state, history, is_busy=is_busy)
+        if entries:
+            self._next_check.pop(_POLICY, None)
+        cursor = replace(cursor, position=cursor.position + len(entries), scans=scans or None)
+        return self._watching(cursor, ceremonies, affected)
 
-    def _watching(self, cursor: ChannelCursor, ceremonies: Sequence[CeremonyState]) -> ChannelCursor:
+    def _watching(
+        self, cursor: ChannelCursor, ceremonies: Sequence[CeremonyState], affected: Sequence[str] = ()
+    ) -> ChannelCursor:
         urgent = [
             ceremony.release for ceremony in ceremonies if ceremony.request.action is not Action.RELEASE
         ]
-        for ceremony in ceremonies:
-            self._next_check.pop(ceremony.release, None)
-            self._retry_delays.pop(ceremony.release, None)
-        watched = dict.fromkeys([*urgent, *cursor.watched, *(ceremony.release for ceremony in ceremonies)])
+        releases = [*(ceremony.release for ceremony in ceremonies), *affected]
+        for release in releases:
+            self._next_check.pop(release, None)
+            self._retry_delays.pop(release, None)
+        # The other versions that a revocation affects are as urgent as the revocation.
+        watched = dict.fromkeys([*urgent, *(affected if urgent else ()), *cursor.watched, *releases])
         return replace(cursor, watched=tuple(watched))
 
     def _is_due(self, topic: str) -> bool:

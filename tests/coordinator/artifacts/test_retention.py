@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests which files the coordinator keeps as time passes."""
 
+from collections.abc import Sequence
 from hashlib import sha256
 
+import pytest
+
 from coordinator.artifacts.retention import ApprovedFiles, find_unapproved
+from quorumseal.rules import index_keys
+from quorumseal.rules.log_store import StoredEntry
 from tests.harness.documents import DAY, GOOD, subject
 from tests.harness.in_memory_org import InMemoryOrg
 
@@ -44,3 +49,23 @@ def test_files_of_a_request_that_a_policy_change_ended_are_kept_until_its_deadli
     org.change()
     assert find_unapproved(org.state, org.store, at=org.now) == {"rita": [sha256(GOOD).digest()]}
     assert find_unapproved(org.state, org.store, at=deadline) == {}
+
+
+def test_a_start_reads_no_commits_from_long_before_the_retention_period(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    org, commits = InMemoryOrg(), list[StoredEntry]()
+    for version in "5678":
+        release(org, version)
+    org.wait(91 * DAY)
+    release(org, "1")
+    find = org.store.find
+
+    def counting_find(label: str, **bounds: int | None) -> Sequence[StoredEntry]:
+        found = find(label, **bounds)
+        commits.extend(found if label == index_keys.COMMITS else ())
+        return found
+
+    monkeypatch.setattr(org.store, "find", counting_find)
+    assert kept(ApprovedFiles(90 * DAY), org, 0) == "1"
+    assert len(commits) == 2
