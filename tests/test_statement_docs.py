@@ -165,7 +165,7 @@ def test_a_table_lists_exactly_the_fields_of_its_type_and_says_which_are_require
 
 
 def test_the_reference_lists_every_value_of_an_enumeration() -> None:
-    expected = {
+    expected: dict[str, set[str]] = {
         "Receipt": set(statement_notes.DeliveryOutcome),
         "Finding": set(Severity) - {Severity.WAITING},
         "Abort": set(EndReason) - {EndReason.COMMITTED},
@@ -256,7 +256,8 @@ def test_the_guide_shows_the_exact_bytes_and_the_signature_of_a_decision(name: s
     decision = read_statement(payload)
     assert isinstance(decision, Approval | Rejection)
     assert decision.request == request.digest
-    assert read_payload_about(payload, {Approval: request.approval_subjects, Rejection: NOTHING}) == decision
+    subjects = request.approval_subjects if name == "approval" else NOTHING
+    assert json.loads(payload)["subject"] == [subject.to_json() for subject in subjects]
     assert [payload] == examples(name.title())
     assert (shown["length"], shown["digest"]) == (str(len(payload)), decision.digest)
     signature = Signature(keyid=key("bob").id, sig=b64decode(shown["sig"]))
