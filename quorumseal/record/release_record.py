@@ -73,7 +73,7 @@ class PendingAction(StrEnum):
     RENEW = "renew"
 
 
-class NextStep(Frozen):
+class NextStep(Frozen, kw_only=False):
     """A pending action, the people who are able to take it, and the digest of the request it applies to."""
 
     signers: tuple[str, ...]
@@ -231,7 +231,7 @@ def _publish_steps(
 ) -> Iterator[NextStep]:
     if any(delivery.state is DeliveryState.NEEDS_PUBLISH for delivery in deliveries):
         people = _people_with_usable_keys(people_who_may_publish(main.request, state.policy), state)
-        yield NextStep(signers=people, action=PendingAction.PUBLISH)
+        yield NextStep(people, PendingAction.PUBLISH)
 
 
 def _choose_main(
@@ -293,25 +293,25 @@ def _follow_up_steps(
             deciders = (decision.decision.signer for decision in ceremony.decisions)
             involved = {*ceremony.request.requesters, *deciders}
             reporters = _people_with_usable_keys(involved, state)
-            yield NextStep(signers=reporters, action=PendingAction.REPORT, request=ceremony.request.digest)
+            yield NextStep(reporters, PendingAction.REPORT, ceremony.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
     if rule and not any(request.is_open and request.action is Action.RELEASE for request in requests):
         requesters = _people_with_usable_keys(
             (signer.name for signer in state.policy.signers if signer.roles & rule.requesters), state
         )
         if verdict.validity in _FIXED_BY_NEW_REQUEST:
-            yield NextStep(signers=requesters, action=PendingAction.ASK_AGAIN)
+            yield NextStep(requesters, PendingAction.ASK_AGAIN)
         elif verdict.break_glass and verdict.state in (
             ReleaseState.NEEDS_WITNESS,
             ReleaseState.APPROVED,
             ReleaseState.LAPSED,
         ):
-            yield NextStep(signers=requesters, action=PendingAction.RATIFY)
+            yield NextStep(requesters, PendingAction.RATIFY)
     for waiting in state.cosignatures.commits:
         if waiting.request == main.request.digest and verdict.state is ReleaseState.NEEDS_WITNESS:
             absent = (witness for witness in waiting.witnesses if state.needs_cosignature_from(witness))
             names = sorted(witness.rpartition("/")[2] for witness in absent)
-            yield NextStep(signers=tuple(names), action=PendingAction.WITNESS)
+            yield NextStep(tuple(names), PendingAction.WITNESS)
 
 
 def _open_request_steps(
@@ -320,11 +320,9 @@ def _open_request_steps(
     for request in requests:
         if request.veto_deadline is not None or request.is_in_veto_window:
             holders = who_could_veto(ceremonies[request.digest].ceremony, state.blocked)
-            yield NextStep(signers=holders, action=PendingAction.VETO, request=request.digest)
+            yield NextStep(holders, PendingAction.VETO, request.digest)
         elif request.pending_approvers:
-            yield NextStep(
-                signers=request.pending_approvers, action=PendingAction.DECIDE, request=request.digest
-            )
+            yield NextStep(request.pending_approvers, PendingAction.DECIDE, request.digest)
 
 
 def _steps_after_policy_change(
@@ -337,19 +335,13 @@ def _steps_after_policy_change(
     for request, ceremony in zip(requests, ceremonies, strict=True):
         if is_resumable(ceremony, ceremonies, state, at=at):
             if is_from_job(ceremony):
-                yield NextStep(
-                    signers=(request.requester,), action=PendingAction.RERUN_JOB, request=request.digest
-                )
+                yield NextStep((request.requester,), PendingAction.RERUN_JOB, request.digest)
             else:
-                yield NextStep(
-                    signers=(ceremony.request.signer,), action=PendingAction.RESUME, request=request.digest
-                )
-        elif (
-            names := who_can_renew(ceremony, ceremonies, request.pending_approvers, state, history)
-            if request.pending_approvers
-            else ()
+                yield NextStep((ceremony.request.signer,), PendingAction.RESUME, request.digest)
+        elif (pending := request.pending_approvers) and (
+            names := who_can_renew(ceremony, ceremonies, pending, state, history)
         ):
-            yield NextStep(signers=names, action=PendingAction.RENEW, request=request.digest)
+            yield NextStep(names, PendingAction.RENEW, request.digest)
 
 
 def _people_with_usable_keys(names: Iterable[str], state: LogState) -> tuple[str, ...]:

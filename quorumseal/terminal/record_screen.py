@@ -260,11 +260,8 @@ def _draw_request_contents(screen: Screen, request: RequestRecord) -> None:
 
 def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
     """Draw each author's latest incident report, for the people who ratify a break-glass release."""
-    reports = {
-        event.signer: event.comment
-        for event in record.timeline
-        if event.description == REPORTED and event.comment
-    }
+    events = (event for event in record.timeline if event.description == REPORTED)
+    reports = {event.signer: event.comment for event in events if event.comment}
     for author, report in reports.items():
         screen.line()
         screen.line(f"Incident report from {author}")
