@@ -7,7 +7,7 @@ People write agents in other languages from these two pages alone, and use the e
 import json
 import re
 from base64 import b64decode
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from hashlib import sha256
 from importlib import import_module
@@ -165,7 +165,7 @@ def test_a_table_lists_exactly_the_fields_of_its_type_and_says_which_are_require
 
 
 def test_the_reference_lists_every_value_of_an_enumeration() -> None:
-    expected: dict[str, set[str]] = {
+    expected: dict[str, Iterable[str]] = {
         "Receipt": set(statement_notes.DeliveryOutcome),
         "Finding": set(Severity) - {Severity.WAITING},
         "Abort": set(EndReason) - {EndReason.COMMITTED},
